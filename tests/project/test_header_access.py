@@ -28,7 +28,8 @@ def test_each_timeout_that_code_may_read_is_one_of_the_model() -> None:
 def test_each_setting_that_code_reads_is_one_of_the_model() -> None:
     read = {name for source in sources() for name in SETTING.findall(source)}
     assert len(read) > 10
-    read -= {"auto.create.topics.enable", "auto.offset.reset", "linger.ms"}  # Only real servers and clients have them.
+    # Only real servers and clients have these.
+    read -= {"auto.create.topics.enable", "auto.offset.reset", "linger.ms", "message.max.bytes"}
     assert read - modelled_fields().keys() - old_consumer_fields().keys() - zookeeper_fields().keys() == set()
 
 

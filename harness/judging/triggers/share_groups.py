@@ -75,8 +75,9 @@ def _writes_across_resets(history: History) -> Iterator[Sign]:
                 for key in poll.records
             }
             for done in history.later(second.index, ev.ShareAcknowledge, key=group):
-                for key in done.offsets if done.type == OK else ():
-                    if (done.consumer, key) in loaded and topic_of(key) == topic and key not in done.errors:
+                for key in done.offsets:
+                    is_confirmed = done.type == OK and key not in done.errors
+                    if is_confirmed and (done.consumer, key) in loaded and topic_of(key) == topic:
                         yield Sign(done, "KAFKA-20910", key, events=only(second), group=group)
 
 
@@ -101,7 +102,9 @@ def _unreachable_former_leaders(history: History) -> Iterator[Sign]:
     )
     for group, key, client, broker in readers:
         for former, start in pairwise(history.all(ev.LeaderStart, key=key)):
-            for cut in cuts if former.node == broker != start.node else ():
+            if former.node != broker or start.node == broker:
+                continue
+            for cut in cuts:
                 end_us = NEVER if cut.remains else cut.time_us + cut.duration_us
                 if cut < start and start.time_us < end_us and {client, broker} in map(set, cut.links or ()):
                     yield Sign(start, "KAFKA-21558", key, until_us=end_us, group=group)
@@ -122,7 +125,9 @@ def _initialisations_after_progress(history: History) -> Iterator[Sign]:
     appends = (append for append in history.all(ev.LogAppend) if topic_of(append.key) == SHARE_TOPIC)
     for append in (append for append in appends if append.role == "leader"):
         owners = {record.partition("=")[0] for record in append.records if record.endswith(INITIAL_SHARE_STATE)}
-        for group, name in _with_progress(history, append) if owners else ():
+        if not owners:
+            continue
+        for group, name in _with_progress(history, append):
             if f"{escaped(group)}:{topic_id_of(name)}:{index_of(key_of(name))}" in owners:
                 yield Sign(append, "SHARE-LATE-INIT", key_of(name), group=group)
 

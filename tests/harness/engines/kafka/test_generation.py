@@ -56,7 +56,12 @@ def test_seeds_have_points_and_held_messages_but_no_obstacle(mode: Mode, release
 
 def test_a_third_of_the_seeds_have_a_few_calls_that_only_javas_clients_have() -> None:
     specs = [completed(spec_in("kraft", seed, "4.4.0")) for seed in range(21)]
-    calls = [{name for operation in spec.operations for name in operation.java_calls} for spec in specs]
+    # Each seed with share groups has asynchronous acknowledgements.
+    workloads = ([operation for operation in spec.operations if operation.f != "share-acknowledge"] for spec in specs)
+    calls = [{name for operation in workload for name in operation.java_calls} for workload in workloads]
+    drawn = {(operation.f, operation.asynchronous) for spec in specs for operation in spec.operations}
+    assert {"alter-share-offsets", "list-groups", "describe-transactions"} <= {f for f, _ in drawn}
+    assert ("share-acknowledge", True) in drawn
     assert set().union(*calls) == set(JAVA_CALLS)
     assert 5 <= sum(map(bool, calls)) <= 7
     assert max(map(len, calls)) <= 5
