@@ -11,14 +11,14 @@ public final class Reflection {
 
     public static <T> T implementation(Class<T> type, Handler handler) {
         return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type},
-            (proxy, method, arguments) -> handler.handle(method, arguments)));
+            (_, method, arguments) -> handler.handle(method, arguments)));
     }
 
     public static Class<?> firstClass(String... names) {
         for (String name : names) {
             try {
                 return Class.forName(name);
-            } catch (ClassNotFoundException e) { /* try the next */ }
+            } catch (ClassNotFoundException _) { /* try the next */ }
         }
         throw new NoClassDefFoundError(names[0]);
     }
@@ -28,7 +28,7 @@ public final class Reflection {
             Field field = type.getDeclaredField(name);
             field.setAccessible(true);
             return field;
-        } catch (NoSuchFieldException e) {
+        } catch (NoSuchFieldException _) {
             if (type.getSuperclass() == null) throw new NoSuchFieldError(name);
             return field(type.getSuperclass(), name);
         }
@@ -37,13 +37,13 @@ public final class Reflection {
     public static Object read(Field field, Object owner) {
         try {
             return field.get(owner);
-        } catch (IllegalAccessException e) {
+        } catch (IllegalAccessException _) {
             throw new IllegalAccessError(field.getName());
         }
     }
 
     public static Method method(Class<?> type, String name) {
-        return Arrays.stream(type.getMethods()).filter(one -> one.getName().equals(name)).findFirst()
+        return Arrays.stream(type.getMethods()).filter(method -> method.getName().equals(name)).findFirst()
             .orElseThrow(() -> new NoSuchMethodError(name));
     }
 

@@ -52,11 +52,11 @@ final class BridgedController implements Time, ConfigurationValidator {
     BridgedController(JsonNode config) throws Exception {
         // Its argument, LogContext, has moved to another package in 4.4.
         var constructor = Arrays.stream(SnapshotRegistry.class.getConstructors())
-            .filter(one -> one.getParameterCount() == 1).findAny().orElseThrow();
+            .filter(candidate -> candidate.getParameterCount() == 1).findAny().orElseThrow();
         registry = (SnapshotRegistry) constructor.newInstance(constructor.getParameterTypes()[0].getConstructor().newInstance());
         int node = config.get("node").asInt();
         Map<String, Object> properties = new HashMap<>();
-        config.get("properties").properties().forEach(one -> properties.put(one.getKey(), one.getValue().asText()));
+        config.get("properties").properties().forEach(property -> properties.put(property.getKey(), property.getValue().asText()));
         features = new FeatureControlManager.Builder().setSnapshotRegistry(registry)
             .setQuorumFeatures(new QuorumFeatures(node, QuorumFeatures.defaultSupportedFeatureMap(false), List.of(node)))
             .build();
@@ -203,7 +203,7 @@ final class BridgedController implements Time, ConfigurationValidator {
     private static Map<String, Object> decided(ControllerResult<?> result, short errorCode, Object response) {
         Map<String, Object> answer = new HashMap<>();
         answer.put("records", result.records().stream().map(BridgedController::asStored)
-            .map(one -> List.of(one.getClass().getSimpleName(), one)).toList());
+            .map(message -> List.of(message.getClass().getSimpleName(), message)).toList());
         answer.put("isAtomic", result.isAtomic());
         answer.put("error", errorCode == 0 ? null : Errors.forCode(errorCode).name());
         answer.put("response", response);
@@ -272,7 +272,7 @@ final class BridgedController implements Time, ConfigurationValidator {
         var tracker = cluster.heartbeatManager().tracker();
         var session = new BrokerIdAndEpoch(preferred.get(0).asInt(), preferred.get(1).asLong());
         List<BrokerIdAndEpoch> expired = new ArrayList<>();
-        for (var one = tracker.maybeRemoveExpired(); one.isPresent(); one = tracker.maybeRemoveExpired()) expired.add(one.get());
+        for (var next = tracker.maybeRemoveExpired(); next.isPresent(); next = tracker.maybeRemoveExpired()) expired.add(next.get());
         long longAgoNs = Long.MIN_VALUE / 2;
         if (!expired.isEmpty()) tracker.updateContactTime(expired.remove(Math.max(expired.indexOf(session), 0)), longAgoNs);
         try {
@@ -306,7 +306,7 @@ final class BridgedController implements Time, ConfigurationValidator {
         ControllerResult<Map<ConfigResource, ApiError>> result;
         if (requests.isLegacy(resource)) {
             var all = new TreeMap<>(configuration.getConfigs(resource));
-            all.compute(key, (name, former) -> value);
+            all.compute(key, (_, _) -> value);
             result = call(configuration, "legacyAlterConfigs", Map.of(resource, all), false, true);
         } else {
             var change = new AbstractMap.SimpleEntry<>(value == null ? OpType.DELETE : OpType.SET, value);
@@ -326,7 +326,7 @@ final class BridgedController implements Time, ConfigurationValidator {
     private Map<String, Object> createPartitions(JsonNode arguments) throws Exception {
         var topic = JSON.treeToValue(arguments.get("topic"), CreatePartitionsRequestData.CreatePartitionsTopic.class);
         var result = replication.createPartitions(CONTEXT, List.of(topic));
-        return decided(result, result.response().get(0).errorCode(), null);
+        return decided(result, result.response().getFirst().errorCode(), null);
     }
 
     private Map<String, Object> deleteTopic(String name) {

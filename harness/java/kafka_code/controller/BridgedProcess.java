@@ -56,7 +56,7 @@ public final class BridgedProcess implements Bridged {
             } catch (InvocationTargetException e) {
                 if (e.getCause() instanceof Exception cause) throw cause;
                 throw (Error) e.getCause();
-            } catch (IllegalArgumentException e) {
+            } catch (IllegalArgumentException _) {
                 break; // The bridge does not fit, which is no fault of Kafka's.
             }
         }

@@ -21,22 +21,22 @@ final class BridgedRequests {
 
     AlterPartitionRequestData widen(AlterPartitionRequestData request) {
         if (!isNext(request)) return request;
-        var partitions = request.topics().get(0).partitions();
-        var own = partitions.get(0);
-        partitions.add(0, own.duplicate().setPartitionIndex(BEFORE));
+        var partitions = request.topics().getFirst().partitions();
+        var own = partitions.getFirst();
+        partitions.addFirst(own.duplicate().setPartitionIndex(BEFORE));
         partitions.add(own.duplicate().setPartitionIndex(AFTER));
-        request.topics().add(0, new AlterPartitionRequestData.TopicData().setTopicId(TOPIC_ID)
+        request.topics().addFirst(new AlterPartitionRequestData.TopicData().setTopicId(TOPIC_ID)
             .setPartitions(List.of(own.duplicate().setPartitionIndex(OF_OTHER_TOPIC))));
         return request;
     }
 
     AlterPartitionReassignmentsRequestData widen(AlterPartitionReassignmentsRequestData request) {
         if (!isNext(request)) return request;
-        var partitions = request.topics().get(0).partitions();
-        var own = partitions.get(0);
-        partitions.add(0, own.duplicate().setPartitionIndex(BEFORE));
+        var partitions = request.topics().getFirst().partitions();
+        var own = partitions.getFirst();
+        partitions.addFirst(own.duplicate().setPartitionIndex(BEFORE));
         partitions.add(own.duplicate().setPartitionIndex(AFTER));
-        request.topics().add(0, new AlterPartitionReassignmentsRequestData.ReassignableTopic().setName(TOPIC)
+        request.topics().addFirst(new AlterPartitionReassignmentsRequestData.ReassignableTopic().setName(TOPIC)
             .setPartitions(List.of(own.duplicate().setPartitionIndex(OF_OTHER_TOPIC))));
         return request;
     }
@@ -57,17 +57,17 @@ final class BridgedRequests {
 
     AlterPartitionResponseData.PartitionData ownAnswer(AlterPartitionResponseData response) {
         return own(response.topics().stream().flatMap(topic -> topic.partitions().stream())
-            .map(one -> new Answer<>(one.partitionIndex(), one.errorCode(), one)).toList());
+            .map(partition -> new Answer<>(partition.partitionIndex(), partition.errorCode(), partition)).toList());
     }
 
     short ownError(AlterPartitionReassignmentsResponseData response) {
         return own(response.responses().stream().flatMap(topic -> topic.partitions().stream())
-            .map(one -> new Answer<>(one.partitionIndex(), one.errorCode(), one.errorCode())).toList());
+            .map(partition -> new Answer<>(partition.partitionIndex(), partition.errorCode(), partition.errorCode())).toList());
     }
 
     short ownError(ElectLeadersResponseData response) {
         return own(response.replicaElectionResults().stream().flatMap(topic -> topic.partitionResult().stream())
-            .map(one -> new Answer<>(one.partitionId(), one.errorCode(), one.errorCode())).toList());
+            .map(partition -> new Answer<>(partition.partitionId(), partition.errorCode(), partition.errorCode())).toList());
     }
 
     private record Answer<T>(int partition, short error, T value) { }
@@ -81,11 +81,11 @@ final class BridgedRequests {
 
     private <T> T own(List<Answer<T>> answers) {
         Set<Integer> added = hasAdded ? Set.of(OF_OTHER_TOPIC, BEFORE, AFTER) : Set.of();
-        List<Answer<T>> own = answers.stream().filter(one -> !added.contains(one.partition)).toList();
+        List<Answer<T>> own = answers.stream().filter(answer -> !added.contains(answer.partition)).toList();
         if (own.size() != 1 || answers.size() != added.size() + 1)
             throw new IllegalStateException("the response has " + answers.size() + " partitions, and its request had " + (added.size() + 1));
-        if (answers.stream().anyMatch(one -> added.contains(one.partition) && one.error == 0))
+        if (answers.stream().anyMatch(answer -> added.contains(answer.partition) && answer.error == 0))
             throw new IllegalStateException("the response has no error for a partition that does not exist");
-        return own.get(0).value;
+        return own.getFirst().value;
     }
 }

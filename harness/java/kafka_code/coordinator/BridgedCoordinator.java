@@ -153,7 +153,7 @@ public final class BridgedCoordinator implements Bridged {
             .withAppendLingerMs(config.appendLingerMs())
             .withCoordinatorShardBuilderSupplier(() -> shards)
             .withCoordinatorMetrics(metrics)
-            .withCoordinatorRuntimeMetrics(Reflection.implementation(CoordinatorRuntimeMetrics.class, (method, arguments) -> null));
+            .withCoordinatorRuntimeMetrics(Reflection.implementation(CoordinatorRuntimeMetrics.class, (_, _) -> null));
         Releases.call(builder, List.of("withWriteTimeout", "withDefaultWriteTimeOut"), writeTimeout);
         Releases.callIfPresent(builder, "withCachedBufferMaxBytesSupplier", (Supplier<Integer>) () -> Integer.MAX_VALUE);
         var runtime = builder.build();

@@ -36,7 +36,7 @@ final class Events {
             Releases.set(event, "op", watched(Releases.get(event, "op")));
         } else {
             CompletableFuture<?> future = Releases.get(event, "future");
-            future.whenComplete((result, failure) -> { if (failure != null) host.note(failure); });
+            future.whenComplete((_, failure) -> { if (failure != null) host.note(failure); });
             if (hiddenFutures != null) {
                 hiddenFutures.put(event, future);
                 Releases.set(event, "future", CompletableFuture.completedFuture(null));

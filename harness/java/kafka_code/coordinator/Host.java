@@ -11,7 +11,7 @@ import org.apache.kafka.common.utils.Time;
 final class Host {
     long nowUs, wallUs;
     Random random = new Random(0);
-    final Time time = Reflection.implementation(Time.class, (method, arguments) -> switch (method.getName()) {
+    final Time time = Reflection.implementation(Time.class, (method, _) -> switch (method.getName()) {
         case "milliseconds" -> wallUs / 1000;
         case "nanoseconds" -> nowUs * 1000;
         case "hiResClockMs" -> nowUs / 1000;

@@ -34,7 +34,7 @@ final class Loader {
     }
 
     final CoordinatorLoader<CoordinatorRecord> loader = Reflection.implementation(CoordinatorLoader.class,
-        (method, arguments) -> begin((TopicPartition) arguments[0], (CoordinatorPlayback<CoordinatorRecord>) arguments[1]));
+        (_, arguments) -> begin((TopicPartition) arguments[0], (CoordinatorPlayback<CoordinatorRecord>) arguments[1]));
 
     private final Deque<Load> loads = new ArrayDeque<>();
     private final Host host;

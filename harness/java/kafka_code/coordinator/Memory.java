@@ -120,8 +120,8 @@ final class Memory {
         List<Object> rows = new ArrayList<>();
         for (var group : groups.entrySet(asOf)) {
             for (var topic : group.getValue().entrySet(asOf)) {
-                for (var one : topic.getValue().entrySet(asOf)) {
-                    rows.add(List.of(group.getKey(), topic.getKey(), one.getKey(), one.getValue().committedOffset, one.getValue().commitTimestampMs));
+                for (var entry : topic.getValue().entrySet(asOf)) {
+                    rows.add(List.of(group.getKey(), topic.getKey(), entry.getKey(), entry.getValue().committedOffset, entry.getValue().commitTimestampMs));
                 }
             }
         }

@@ -93,7 +93,7 @@ final class Messages {
 
     private static List<List<Object>> pairs(List<TopicPartition> partitions) {
         return partitions.stream().sorted(Comparator.comparing(TopicPartition::topic).thenComparingInt(TopicPartition::partition))
-            .map(one -> List.<Object>of(one.topic(), one.partition())).toList();
+            .map(partition -> List.<Object>of(partition.topic(), partition.partition())).toList();
     }
 
     private static String fieldAt(JsonGenerator out) {

@@ -20,7 +20,7 @@ final class Releases {
     /** Calls the first of these methods that the release has. */
     static <T> T call(Object target, List<String> names, Object... values) throws Exception {
         Method found = names.stream().flatMap(name -> method(target, name).stream()).findFirst()
-            .orElseThrow(() -> new NoSuchMethodError(names.get(0)));
+            .orElseThrow(() -> new NoSuchMethodError(names.getFirst()));
         return (T) Reflection.invoke(found, target, Arguments.of(found, values));
     }
 
@@ -44,6 +44,6 @@ final class Releases {
 
     private static Optional<Method> method(Object target, String name) {
         return METHODS.computeIfAbsent(new Name(target.getClass(), name), key -> Arrays.stream(key.type.getMethods())
-            .filter(one -> one.getName().equals(name)).min(Comparator.comparingInt(Method::getParameterCount)));
+            .filter(method -> method.getName().equals(name)).min(Comparator.comparingInt(Method::getParameterCount)));
     }
 }

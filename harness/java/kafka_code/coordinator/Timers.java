@@ -13,8 +13,8 @@ final class Timers {
 
     private record Due(long atUs, long number, TimerTask task) { }
 
-    final Timer timer = Reflection.implementation(Timer.class, (method, arguments) -> add((TimerTask) arguments[0]));
-    final ExecutorService background = Reflection.implementation(ExecutorService.class, (method, arguments) -> submit((Runnable) arguments[0]));
+    final Timer timer = Reflection.implementation(Timer.class, (_, arguments) -> add((TimerTask) arguments[0]));
+    final ExecutorService background = Reflection.implementation(ExecutorService.class, (_, arguments) -> submit((Runnable) arguments[0]));
 
     private final PriorityQueue<Due> queue = new PriorityQueue<>(Comparator.comparingLong(Due::atUs).thenComparingLong(Due::number));
     private final Host host;

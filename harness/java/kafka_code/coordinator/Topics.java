@@ -45,7 +45,7 @@ final class Topics {
     private static Object wrapped(Object metadata, String kind) throws Exception {
         try {
             return Arguments.construct(Class.forName("org.apache.kafka.coordinator.common.runtime.KRaftCoordinatorMetadata" + kind), metadata);
-        } catch (ClassNotFoundException e) {
+        } catch (ClassNotFoundException _) {
             return null;
         }
     }

@@ -55,7 +55,7 @@ final class Writer {
 
     /** Returns the origins of the records that wait in a partition's batch. */
     Deque<Origin> batched(int index) {
-        return batches.computeIfAbsent(index, key -> new ArrayDeque<>());
+        return batches.computeIfAbsent(index, _ -> new ArrayDeque<>());
     }
 
     void onHighWatermark(TopicPartition place, long offset) {
@@ -76,7 +76,7 @@ final class Writer {
 
     private Object verify(int index, Object[] arguments) {
         host.tell("verify", index, arguments[1], arguments[2], arguments[3], arguments[4]);
-        return verifications.computeIfAbsent(call, key -> new CompletableFuture<>());
+        return verifications.computeIfAbsent(call, _ -> new CompletableFuture<>());
     }
 
     /** Ends the verification of the present request. */

@@ -59,7 +59,7 @@ public final class Agent implements ClassFileTransformer {
     /** The names of classes and methods need no escapes. */
     private static String asJson(Object value) {
         if (value instanceof Map<?, ?> map)
-            return map.entrySet().stream().map(one -> asJson(one.getKey()) + ":" + asJson(one.getValue())).collect(joining(",", "{", "}"));
+            return map.entrySet().stream().map(entry -> asJson(entry.getKey()) + ":" + asJson(entry.getValue())).collect(joining(",", "{", "}"));
         if (value instanceof Collection<?> items) return items.stream().map(Agent::asJson).collect(joining(",", "[", "]"));
         return value instanceof String ? "\"" + value + "\"" : value.toString();
     }
@@ -88,8 +88,8 @@ public final class Agent implements ClassFileTransformer {
         DATA.collect(data -> {
             boolean[] hits = data.getProbes();
             for (int probe = 0; probe < hits.length; probe++)
-                if (hits[probe]) into.computeIfAbsent(data.getName(), name -> new BitSet()).set(probe);
-        }, session -> { }, true);
+                if (hits[probe]) into.computeIfAbsent(data.getName(), _ -> new BitSet()).set(probe);
+        }, _ -> { }, true);
     }
 
     private static Map<String, String> asText(Map<String, BitSet> bits) {
@@ -114,14 +114,14 @@ public final class Agent implements ClassFileTransformer {
     }
 
     private static boolean isMeasured(String name) {
-        for (String one : measured) if (one.endsWith("/") ? name.startsWith(one) : name.equals(one)) return true;
+        for (String pattern : measured) if (pattern.endsWith("/") ? name.startsWith(pattern) : name.equals(pattern)) return true;
         return false;
     }
 
     @Override
     public byte[] transform(ClassLoader loader, String name, Class<?> loaded, ProtectionDomain domain, byte[] bytes) {
         try {
-            if (THROWABLE.equals(name)) return withCalls(bytes, "<init>", code -> { }, Agent::callHook);
+            if (THROWABLE.equals(name)) return withCalls(bytes, "<init>", _ -> { }, Agent::callHook);
             if (name == null || !(name.startsWith("org/apache/kafka/") || name.startsWith("kafka/"))) return null;
             return withCalls(isMeasured(name) ? instrumenter.instrument(bytes, name) : bytes, "<clinit>",
                 code -> call(code, "beginInitialiser"), code -> call(code, "endInitialiser"));

@@ -100,19 +100,19 @@ final class Alignment {
     }
 
     /** Reports the positions of a longest common subsequence. */
-    private static void pairEqual(List<String> one, List<String> two, BiConsumer<Integer, Integer> pair) {
-        int first = 0, end = one.size(), otherEnd = two.size();
-        for (; first < end && first < otherEnd && one.get(first).equals(two.get(first)); first++) pair.accept(first, first);
-        while (first < end && first < otherEnd && one.get(end - 1).equals(two.get(otherEnd - 1))) pair.accept(--end, --otherEnd);
+    private static void pairEqual(List<String> left, List<String> right, BiConsumer<Integer, Integer> pair) {
+        int first = 0, end = left.size(), otherEnd = right.size();
+        for (; first < end && first < otherEnd && left.get(first).equals(right.get(first)); first++) pair.accept(first, first);
+        while (first < end && first < otherEnd && left.get(end - 1).equals(right.get(otherEnd - 1))) pair.accept(--end, --otherEnd);
         int rows = end - first, columns = otherEnd - first;
         if ((long) rows * columns > MOST_CELLS) return;
         int[][] longest = new int[rows + 1][columns + 1];
         for (int row = rows - 1; row >= 0; row--)
             for (int column = columns - 1; column >= 0; column--)
-                longest[row][column] = one.get(first + row).equals(two.get(first + column))
+                longest[row][column] = left.get(first + row).equals(right.get(first + column))
                     ? longest[row + 1][column + 1] + 1 : Math.max(longest[row + 1][column], longest[row][column + 1]);
         for (int row = 0, column = 0; row < rows && column < columns; ) {
-            if (one.get(first + row).equals(two.get(first + column))) pair.accept(first + row++, first + column++);
+            if (left.get(first + row).equals(right.get(first + column))) pair.accept(first + row++, first + column++);
             else if (longest[row + 1][column] >= longest[row][column + 1]) row++;
             else column++;
         }
@@ -150,8 +150,8 @@ final class Alignment {
             Map<String, Integer> targets = own.body.targets(at), otherTargets = other.body.targets(own.partners[at]);
             Set<String> cases = new TreeSet<>(targets.keySet());
             cases.addAll(otherTargets.keySet());
-            for (String one : cases) {
-                int target = targets.getOrDefault(one, targets.get("")), otherTarget = otherTargets.getOrDefault(one, otherTargets.get(""));
+            for (String label : cases) {
+                int target = targets.getOrDefault(label, targets.get("")), otherTarget = otherTargets.getOrDefault(label, otherTargets.get(""));
                 int destination = own.destination(target);
                 if ((destination < 0 ? -1 : own.partners[destination]) == other.destination(otherTarget)) continue;
                 mark(at);

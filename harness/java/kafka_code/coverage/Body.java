@@ -128,7 +128,7 @@ final class Body {
         AbstractInsnNode before = code.get(at).getPrevious();
         if (before.getOpcode() != IALOAD) {
             ClassNode constants = build.type(((MethodInsnNode) code.get(at - 1)).owner);
-            if (constants != null) constants.fields.stream().filter(one -> (one.access & ACC_ENUM) != 0).forEach(one -> names.put(names.size(), one.name));
+            if (constants != null) constants.fields.stream().filter(field -> (field.access & ACC_ENUM) != 0).forEach(field -> names.put(names.size(), field.name));
             return names;
         }
         while (before != null && !isSwitchTable(before)) before = before.getPrevious();
@@ -182,7 +182,7 @@ final class Body {
             return (isVirtual && OF_OBJECT.contains(call.name + call.desc) ? "" : opcode + call.owner) + "." + name + call.desc;
         }
         if (node instanceof InvokeDynamicInsnNode site) {
-            List<String> arguments = Stream.of(site.bsmArgs).map(one -> argument(at, one)).toList();
+            List<String> arguments = Stream.of(site.bsmArgs).map(value -> argument(at, value)).toList();
             // What a lambda captures is compared where it is loaded, and where the lambda uses it.
             String signature = lambdas.containsKey(at) ? site.desc.substring(site.desc.indexOf(')')) : site.desc;
             return site.bsm.getName() + " " + site.name + signature + arguments;

@@ -42,7 +42,7 @@ final class Build {
 
     /** Returns null if the build lacks the class. */
     ClassNode type(String name) {
-        return types.computeIfAbsent(name, unused -> Optional.ofNullable(bytes(name)).map(bytes -> {
+        return types.computeIfAbsent(name, _ -> Optional.ofNullable(bytes(name)).map(bytes -> {
             var type = new ClassNode();
             try {
                 new ClassReader(bytes).accept(type, 0);
@@ -59,7 +59,7 @@ final class Build {
         if (names.isEmpty()) entries.forEach(this::addNames);
         String wanted = new String(text.getBytes(StandardCharsets.UTF_8), StandardCharsets.ISO_8859_1);
         return names.stream().filter(name -> name.startsWith(beginning)
-            && contents.computeIfAbsent(name, unused -> new String(bytes(name), StandardCharsets.ISO_8859_1)).contains(wanted))
+            && contents.computeIfAbsent(name, _ -> new String(bytes(name), StandardCharsets.ISO_8859_1)).contains(wanted))
             .map(this::type).toList();
     }
 
@@ -79,17 +79,17 @@ final class Build {
     }
 
     InlinedCopies inlinedCopies(ClassNode type) {
-        return inlinedCopies.computeIfAbsent(type, unused -> new InlinedCopies(this, type));
+        return inlinedCopies.computeIfAbsent(type, _ -> new InlinedCopies(this, type));
     }
 
     boolean inherits(String name, String ancestor) {
         ClassNode type = type(name);
         return type != null && (name.equals(ancestor) || inherits(type.superName, ancestor)
-            || type.interfaces.stream().anyMatch(one -> inherits(one, ancestor)));
+            || type.interfaces.stream().anyMatch(parent -> inherits(parent, ancestor)));
     }
 
     /** Returns null if the class does not declare the method. */
     static MethodNode method(ClassNode type, String name, String descriptor) {
-        return type.methods.stream().filter(one -> one.name.equals(name) && one.desc.equals(descriptor)).findAny().orElse(null);
+        return type.methods.stream().filter(method -> method.name.equals(name) && method.desc.equals(descriptor)).findAny().orElse(null);
     }
 }

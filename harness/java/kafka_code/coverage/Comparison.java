@@ -176,8 +176,8 @@ public final class Comparison {
     }
 
     private static Set<String> changedCallers(List<Change> changes, String method) {
-        return changes.stream().filter(one -> one.side.changed.stream().anyMatch(at -> one.side.body.code.get(at) instanceof MethodInsnNode call
-            && call.owner.equals(one.side.body.type.name) && Body.sourceName(one.side.body.type, call.name).equals(method))).map(Change::method).collect(Collectors.toCollection(HashSet::new));
+        return changes.stream().filter(change -> change.side.changed.stream().anyMatch(at -> change.side.body.code.get(at) instanceof MethodInsnNode call
+            && call.owner.equals(change.side.body.type.name) && Body.sourceName(change.side.body.type, call.name).equals(method))).map(Change::method).collect(Collectors.toCollection(HashSet::new));
     }
 
     private static List<Integer> throwsIn(Change change) {
@@ -194,7 +194,7 @@ public final class Comparison {
         Map<Integer, List<BitSet>> parts = new TreeMap<>();
         Map<String, Integer> fields = new TreeMap<>();
         for (int changed : change.side.changed.stream().toArray()) {
-            List<BitSet> ofLine = parts.computeIfAbsent(body.lines.get(changed), line -> new ArrayList<>());
+            List<BitSet> ofLine = parts.computeIfAbsent(body.lines.get(changed), _ -> new ArrayList<>());
             boolean isCheck = change.checks.get(changed) && !generated.instructions.get(changed);
             if (change.onlyLogsOrThrows(changed) && !isCheck) continue;
             // The compiler's own code, such as that of a switch over strings, counts with the statement before it.

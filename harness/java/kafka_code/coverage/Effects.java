@@ -71,7 +71,7 @@ final class Effects {
 
     /** Returns whether a call is on an object that is created from `first` to `last`. */
     boolean isOnOwnObject(Body body, int at, int first, int last) {
-        return body.code.get(at) instanceof MethodInsnNode call && call.getOpcode() != INVOKESTATIC && operands(body, at, first, last).get(0);
+        return body.code.get(at) instanceof MethodInsnNode call && call.getOpcode() != INVOKESTATIC && operands(body, at, first, last).getFirst();
     }
 
     /** Returns whether an instruction calls a logger. */
@@ -105,15 +105,15 @@ final class Effects {
     }
 
     private Origins originsIn(String owner, MethodNode method) {
-        return origins.computeIfAbsent(method, unused -> new Origins(owner, method));
+        return origins.computeIfAbsent(method, _ -> new Origins(owner, method));
     }
 
     private boolean has(AbstractInsnNode node, List<Boolean> own) {
         int opcode = node.getOpcode();
         Handle target = target(node);
-        if (target == null) return opcode == PUTSTATIC || (Origins.isStore(node) && !own.get(0));
+        if (target == null) return opcode == PUTSTATIC || (Origins.isStore(node) && !own.getFirst());
         List<Boolean> arguments = new ArrayList<>(own);
-        if (target.getTag() == H_NEWINVOKESPECIAL) arguments.add(0, true);
+        if (target.getTag() == H_NEWINVOKESPECIAL) arguments.addFirst(true);
         Type[] types = Type.getArgumentTypes(target.getDesc());
         int receivers = target.getTag() == H_INVOKESTATIC ? 0 : 1;
         while (arguments.size() < receivers + types.length) arguments.add(false); // Whoever calls a lambda gives the rest.
@@ -123,7 +123,7 @@ final class Effects {
         for (int index = 0; index < types.length; index++) // It may call a function, which was examined only if it was created here.
             if (types[index].getDescriptor().matches("Ljava/(util/function/.*|lang/Runnable;)|Lscala/Function\\d+;") && !arguments.get(receivers + index)) return true;
         return !isHarmless && !isListed(HARMLESS, callee.owner, target)
-            && !(receivers == 1 && arguments.get(0) && isListed(CHANGES_RECEIVER, callee.owner, target));
+            && !(receivers == 1 && arguments.getFirst() && isListed(CHANGES_RECEIVER, callee.owner, target));
     }
 
     private boolean ofBody(Callee callee, List<Boolean> arguments) {
@@ -131,7 +131,7 @@ final class Effects {
         if (changing.putIfAbsent(call, true) == null) { // Recursion counts as an effect.
             Origins values = originsIn(callee.owner, callee.method);
             changing.put(call, Arrays.stream(callee.method.instructions.toArray())
-                .anyMatch(node -> has(node, values.ownOperands(node, origin -> true, arguments))));
+                .anyMatch(node -> has(node, values.ownOperands(node, _ -> true, arguments))));
         }
         return changing.get(call);
     }

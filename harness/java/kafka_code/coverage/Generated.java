@@ -31,8 +31,8 @@ final class Generated implements IFilterContext, IFilterOutput {
         instructions.set(body.position(first), body.position(last) + (last.getOpcode() < 0 ? 0 : 1));
     }
 
-    public void merge(AbstractInsnNode one, AbstractInsnNode other) {
-        Set<AbstractInsnNode> all = new HashSet<>(copiesOf(one));
+    public void merge(AbstractInsnNode instruction, AbstractInsnNode other) {
+        Set<AbstractInsnNode> all = new HashSet<>(copiesOf(instruction));
         all.addAll(copiesOf(other));
         all.forEach(node -> copies.put(node, all));
     }

@@ -45,7 +45,7 @@ final class InlinedCopies {
         this.type = type;
         companion = type.name.endsWith("$") ? type.name.substring(0, type.name.length() - 1) : type.name + "$";
         ownProbes = build.probes(type).count();
-        Stream.of(type, build.type(companion)).filter(Scala::hasCompiled).forEach(one -> addStretches(build, one));
+        Stream.of(type, build.type(companion)).filter(Scala::hasCompiled).forEach(compiled -> addStretches(build, compiled));
     }
 
     /** Returns a probe as a number, or as CLASS:NUMBER if it is the companion's. */
@@ -58,7 +58,7 @@ final class InlinedCopies {
             var body = new Body(build, type, method);
             for (int at = 0; at < body.size(); ) {
                 Stretch stretch = Stretch.around(body, at);
-                if (body.lines.get(at) > 0) stretches.computeIfAbsent(stretch.key(), key -> new ArrayList<>()).add(stretch);
+                if (body.lines.get(at) > 0) stretches.computeIfAbsent(stretch.key(), _ -> new ArrayList<>()).add(stretch);
                 at = stretch.end;
             }
         }
@@ -69,12 +69,12 @@ final class InlinedCopies {
         var found = new BitSet();
         Stretch own = Stretch.around(body, at);
         List<Integer> operations = own.operations();
-        int earlier = (int) operations.stream().filter(one -> one < at).count();
+        int earlier = (int) operations.stream().filter(operation -> operation < at).count();
         List<Stretch> alike = stretches.getOrDefault(own.key(), List.of());
-        List<Stretch> direct = alike.stream().filter(one -> canShareCode(body, one.body)).toList();
+        List<Stretch> direct = alike.stream().filter(stretch -> canShareCode(body, stretch.body)).toList();
         for (Stretch copy : alike) {
             // Two copies in one method, or in two lambdas, are known by their common original.
-            if (!direct.contains(copy) && direct.stream().noneMatch(one -> canShareCode(one.body, copy.body))) continue;
+            if (!direct.contains(copy) && direct.stream().noneMatch(original -> canShareCode(original.body, copy.body))) continue;
             List<Integer> copied = copy.operations();
             // A move counts with the first one after the last operation, because branches may join before the next.
             int same = operations.contains(at) ? copied.get(earlier) : earlier == 0 ? copy.first : copied.get(earlier - 1) + 1;
@@ -86,9 +86,9 @@ final class InlinedCopies {
     }
 
     /** A lambda shares a line with the method around it without being a copy. */
-    private static boolean canShareCode(Body one, Body other) {
-        boolean areLambdas = Body.isLambda(one.method) && Body.isLambda(other.method);
-        return one.method != other.method && !areLambdas && !leadsTo(one, other.method) && !leadsTo(other, one.method);
+    private static boolean canShareCode(Body body, Body other) {
+        boolean areLambdas = Body.isLambda(body.method) && Body.isLambda(other.method);
+        return body.method != other.method && !areLambdas && !leadsTo(body, other.method) && !leadsTo(other, body.method);
     }
 
     private static boolean leadsTo(Body body, MethodNode method) {

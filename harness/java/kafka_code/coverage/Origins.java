@@ -19,7 +19,7 @@ final class Origins extends SourceInterpreter {
         this.method = method;
         try {
             frames = new Analyzer<>(this).analyze(owner, method);
-        } catch (AnalyzerException e) {
+        } catch (AnalyzerException _) {
             throw new IllegalArgumentException(owner + "." + method.name + " is no valid bytecode");
         }
     }
@@ -85,6 +85,6 @@ final class Origins extends SourceInterpreter {
     public SourceValue naryOperation(AbstractInsnNode node, List<? extends SourceValue> values) {
         boolean isChained = node instanceof MethodInsnNode call && call.getOpcode() != INVOKESTATIC
             && (call.owner + call.desc).matches("(java/lang/StringBuilder|java/util/StringJoiner)\\(.*\\)L\\1;|java/util/stream/.*Stream;");
-        return isChained ? values.get(0) : super.naryOperation(node, values);
+        return isChained ? values.getFirst() : super.naryOperation(node, values);
     }
 }

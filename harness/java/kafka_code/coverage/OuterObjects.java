@@ -30,7 +30,7 @@ final class OuterObjects {
         List<AbstractInsnNode> uses = Arrays.stream(lambda.instructions.toArray())
             .filter(node -> Variables.slot(node) == 0).map(AbstractInsnNode::getNext).toList();
         if (Variables.slot(self) != 0 || uses.isEmpty() || !uses.stream().allMatch(node -> isOuter(node, constructor))) return;
-        String outer = ((FieldInsnNode) uses.get(0)).desc;
+        String outer = ((FieldInsnNode) uses.getFirst()).desc;
         uses.forEach(lambda.instructions::remove);
         ((VarInsnNode) self).var = 1;
         lambda.access |= ACC_STATIC;

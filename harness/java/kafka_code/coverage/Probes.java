@@ -35,8 +35,8 @@ public final class Probes {
             hits[probe] = true;
             var builder = new InstructionsBuilder(hits);
             analyse(method, range.first, builder);
-            for (var one : builder.getInstructions().entrySet())
-                if (one.getValue().getInstructionCounter().getCoveredCount() > 0) found.get(one.getKey()).set(probe);
+            for (var entry : builder.getInstructions().entrySet())
+                if (entry.getValue().getInstructionCounter().getCoveredCount() > 0) found.get(entry.getKey()).set(probe);
         }
         return found;
     }

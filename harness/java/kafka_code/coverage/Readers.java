@@ -33,7 +33,7 @@ final class Readers {
 
     private static void collect(Build build, ClassNode owner, String name, Set<String> seen, Set<String> probes) {
         if (!seen.add(owner.name + "." + name)) return;
-        boolean isPrivate = owner.fields.stream().anyMatch(one -> one.name.equals(name) && (one.access & ACC_PRIVATE) != 0);
+        boolean isPrivate = owner.fields.stream().anyMatch(field -> field.name.equals(name) && (field.access & ACC_PRIVATE) != 0);
         for (ClassNode type : build.typesWithText(isPrivate ? owner.name.split("\\$")[0] : "", name)) {
             for (MethodNode method : type.methods) {
                 // The compiler lists an enum's constants in synthetic methods and classes.

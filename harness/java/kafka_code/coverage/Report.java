@@ -40,9 +40,9 @@ public final class Report {
         IBundleCoverage bundle = coverage.getBundle(arguments[1]);
         html.visitBundle(bundle, new DirectorySourceFileLocator(new File(arguments[2]), "UTF-8", 4));
         html.visitEnd();
-        for (IPackageCoverage one : bundle.getPackages()) {
-            ICounter branches = one.getBranchCounter();
-            System.out.println(one.getName() + "/\t" + branches.getCoveredCount() + "\t" + branches.getTotalCount());
+        for (IPackageCoverage ofPackage : bundle.getPackages()) {
+            ICounter branches = ofPackage.getBranchCounter();
+            System.out.println(ofPackage.getName() + "/\t" + branches.getCoveredCount() + "\t" + branches.getTotalCount());
         }
     }
 }

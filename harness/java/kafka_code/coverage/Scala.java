@@ -14,7 +14,7 @@ final class Scala {
     private Scala() { }
 
     static boolean hasCompiled(ClassNode type) {
-        return type != null && type.attrs != null && type.attrs.stream().anyMatch(one -> one.type.matches("Scala(Sig)?"));
+        return type != null && type.attrs != null && type.attrs.stream().anyMatch(attribute -> attribute.type.matches("Scala(Sig)?"));
     }
 
     /** Local methods and captured variables are numbered through the whole file, so an edit elsewhere renames them. */
@@ -54,7 +54,7 @@ final class Scala {
     private static boolean isForwarder(Body body) {
         String name = body.method.name;
         var calls = body.code.stream().filter(MethodInsnNode.class::isInstance).map(MethodInsnNode.class::cast).toList();
-        String callee = calls.size() == 1 && body.code.stream().allMatch(Scala::onlyForwards) ? calls.get(0).name : "";
+        String callee = calls.size() == 1 && body.code.stream().allMatch(Scala::onlyForwards) ? calls.getFirst().name : "";
         if ((body.method.access & ACC_STATIC) == 0) return callee.equals(name + "$");
         // Only the object's own methods can have been inlined into their forwarders.
         ClassNode object = body.build.type(body.type.name + "$");

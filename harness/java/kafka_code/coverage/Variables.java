@@ -32,7 +32,7 @@ final class Variables {
         };
         try {
             frames = new Analyzer<>(interpreter).analyze(body.type.name, body.method);
-        } catch (AnalyzerException e) {
+        } catch (AnalyzerException _) {
             throw new IllegalArgumentException(body.type.name + "." + body.method.name + " is no valid bytecode");
         }
         for (int at = 0; at < body.size(); at++) {
@@ -79,6 +79,6 @@ final class Variables {
 
     private String parameterName(int slot) {
         List<LocalVariableNode> named = Objects.requireNonNullElse(body.method.localVariables, List.of());
-        return named.stream().filter(one -> one.index == slot).map(one -> Scala.withoutNumber(one.name)).findFirst().orElse(null);
+        return named.stream().filter(variable -> variable.index == slot).map(variable -> Scala.withoutNumber(variable.name)).findFirst().orElse(null);
     }
 }

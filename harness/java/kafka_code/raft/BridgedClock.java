@@ -40,7 +40,7 @@ final class BridgedClock implements Time, ExpirationService {
         var future = new CompletableFuture<T>();
         var expiry = new Expiry(afterUs(timeoutMs), timers++, future);
         expiries.add(expiry);
-        future.whenComplete((value, error) -> expiries.remove(expiry));
+        future.whenComplete((_, _) -> expiries.remove(expiry));
         return future;
     }
 

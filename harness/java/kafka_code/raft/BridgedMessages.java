@@ -21,56 +21,67 @@ import org.apache.kafka.common.record.internal.*;
  */
 final class BridgedMessages {
     static List<Object> describedRequest(ApiMessage message) {
-        if (message instanceof FetchRequestData request) {
-            var one = request.topics().get(0).partitions().get(0);
-            return described(message, one.currentLeaderEpoch(), one.fetchOffset(), one.lastFetchedEpoch());
-        } else if (message instanceof VoteRequestData request) {
-            var one = request.topics().get(0).partitions().get(0);
-            return described(message, one.replicaEpoch(), request.voterId(), one.lastOffsetEpoch(), one.lastOffset(), one.preVote());
-        } else if (message instanceof BeginQuorumEpochRequestData request) {
-            var one = request.topics().get(0).partitions().get(0);
-            return described(message, one.leaderId(), one.leaderEpoch(), request.voterId());
-        } else if (message instanceof EndQuorumEpochRequestData request) {
-            var one = request.topics().get(0).partitions().get(0);
-            var successors = one.preferredCandidates().stream().map(candidate -> candidate.candidateId()).toList();
-            return described(message, one.leaderId(), one.leaderEpoch(), successors);
-        } else if (message instanceof FetchSnapshotRequestData request) {
-            var one = request.topics().get(0).partitions().get(0);
-            return described(message, one.currentLeaderEpoch(), one.snapshotId().endOffset(), one.snapshotId().epoch(), one.position());
-        } else if (message instanceof UpdateRaftVoterRequestData request) {
-            return described(message, request.currentLeaderEpoch());
-        }
-        return described(message);
+        return switch (message) {
+            case FetchRequestData request -> {
+                var partition = request.topics().getFirst().partitions().getFirst();
+                yield described(message, partition.currentLeaderEpoch(), partition.fetchOffset(), partition.lastFetchedEpoch());
+            }
+            case VoteRequestData request -> {
+                var partition = request.topics().getFirst().partitions().getFirst();
+                yield described(message, partition.replicaEpoch(), request.voterId(), partition.lastOffsetEpoch(), partition.lastOffset(), partition.preVote());
+            }
+            case BeginQuorumEpochRequestData request -> {
+                var partition = request.topics().getFirst().partitions().getFirst();
+                yield described(message, partition.leaderId(), partition.leaderEpoch(), request.voterId());
+            }
+            case EndQuorumEpochRequestData request -> {
+                var partition = request.topics().getFirst().partitions().getFirst();
+                var successors = partition.preferredCandidates().stream().map(candidate -> candidate.candidateId()).toList();
+                yield described(message, partition.leaderId(), partition.leaderEpoch(), successors);
+            }
+            case FetchSnapshotRequestData request -> {
+                var partition = request.topics().getFirst().partitions().getFirst();
+                yield described(message, partition.currentLeaderEpoch(), partition.snapshotId().endOffset(), partition.snapshotId().epoch(), partition.position());
+            }
+            case UpdateRaftVoterRequestData request ->
+                described(message, request.currentLeaderEpoch());
+            default -> described(message);
+        };
     }
 
     /** The fields begin with the error, the leader and its epoch. mostRecords: about how many a fetch may return. */
     static List<Object> describedResponse(ApiMessage message, int mostRecords) throws IOException {
         short error = errorCodeOf(message);
-        if (message instanceof UpdateRaftVoterResponseData response) {
-            return described(message, nameOf(error), response.currentLeader().leaderId(), response.currentLeader().leaderEpoch());
-        } else if (error != 0) {
-            return described(message, nameOf(error), -1, -1);
-        } else if (message instanceof FetchResponseData response) {
-            var one = response.responses().get(0).partitions().get(0);
-            List<Long> offsets = load(one, mostRecords);
-            return described(message, nameOf(one.errorCode()), one.currentLeader().leaderId(), one.currentLeader().leaderEpoch(),
-                one.highWatermark(), offsets, pairOf(one.divergingEpoch().epoch(), one.divergingEpoch().endOffset()),
-                pairOf(one.snapshotId().endOffset(), one.snapshotId().epoch()));
-        } else if (message instanceof VoteResponseData response) {
-            var one = response.topics().get(0).partitions().get(0);
-            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch(), one.voteGranted());
-        } else if (message instanceof BeginQuorumEpochResponseData response) {
-            var one = response.topics().get(0).partitions().get(0);
-            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch());
-        } else if (message instanceof EndQuorumEpochResponseData response) {
-            var one = response.topics().get(0).partitions().get(0);
-            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch());
-        } else if (message instanceof FetchSnapshotResponseData response) {
-            var one = response.topics().get(0).partitions().get(0);
-            load(one);
-            return described(message, nameOf(one.errorCode()), one.currentLeader().leaderId(), one.currentLeader().leaderEpoch());
-        }
-        return described(message, null, -1, -1);
+        if (error != 0 && !(message instanceof UpdateRaftVoterResponseData)) return described(message, nameOf(error), -1, -1);
+        return switch (message) {
+            case UpdateRaftVoterResponseData response ->
+                described(message, nameOf(error), response.currentLeader().leaderId(), response.currentLeader().leaderEpoch());
+            case FetchResponseData response -> {
+                var partition = response.responses().getFirst().partitions().getFirst();
+                List<Long> offsets = load(partition, mostRecords);
+                yield described(message, nameOf(partition.errorCode()), partition.currentLeader().leaderId(), partition.currentLeader().leaderEpoch(),
+                    partition.highWatermark(), offsets, pairOf(partition.divergingEpoch().epoch(), partition.divergingEpoch().endOffset()),
+                    pairOf(partition.snapshotId().endOffset(), partition.snapshotId().epoch()));
+            }
+            case VoteResponseData response -> {
+                var partition = response.topics().getFirst().partitions().getFirst();
+                yield described(message, nameOf(partition.errorCode()), partition.leaderId(), partition.leaderEpoch(), partition.voteGranted());
+            }
+            case BeginQuorumEpochResponseData response -> {
+                var partition = response.topics().getFirst().partitions().getFirst();
+                yield described(message, nameOf(partition.errorCode()), partition.leaderId(), partition.leaderEpoch());
+            }
+            case EndQuorumEpochResponseData response -> {
+                var partition = response.topics().getFirst().partitions().getFirst();
+                yield described(message, nameOf(partition.errorCode()), partition.leaderId(), partition.leaderEpoch());
+            }
+            case FetchSnapshotResponseData response -> {
+                var partition = response.topics().getFirst().partitions().getFirst();
+                load(partition);
+                yield described(message, nameOf(partition.errorCode()), partition.currentLeader().leaderId(), partition.currentLeader().leaderEpoch());
+            }
+            default -> described(message, null, -1, -1);
+        };
     }
 
     private static short errorCodeOf(ApiMessage message) {

@@ -52,7 +52,7 @@ final class BridgedRecords {
 
     static List<?> votersIn(VotersRecord record) {
         return record.voters().stream().sorted(Comparator.comparingInt(VotersRecord.Voter::voterId))
-            .map(one -> List.of(one.voterId(), numberOf(one.voterDirectoryId()), one.endpoints().iterator().next().host()))
+            .map(voter -> List.of(voter.voterId(), numberOf(voter.voterDirectoryId()), voter.endpoints().iterator().next().host()))
             .toList();
     }
 
@@ -70,8 +70,8 @@ final class BridgedRecords {
 
     static VoterSet voterSetOf(JsonNode voters) {
         Map<Integer, VoterSet.VoterNode> nodes = new HashMap<>();
-        for (JsonNode one : voters) {
-            nodes.put(idOf(one), VoterSet.VoterNode.of(ReplicaKey.of(idOf(one), directoryOf(one)), endpointsOf(one), KRAFT_VERSIONS));
+        for (JsonNode voter : voters) {
+            nodes.put(idOf(voter), VoterSet.VoterNode.of(ReplicaKey.of(idOf(voter), directoryOf(voter)), endpointsOf(voter), KRAFT_VERSIONS));
         }
         return VoterSet.fromMap(nodes);
     }

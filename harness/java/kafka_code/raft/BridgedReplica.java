@@ -119,7 +119,7 @@ public final class BridgedReplica implements Bridged {
             long lastOffset = client.prepareAppend(epoch, IntStream.range(from, to).mapToObj(Integer::toString).toList());
             client.schedulePreparedAppend();
             return lastOffset;
-        } catch (NotLeaderException e) {
+        } catch (NotLeaderException _) {
             return null;
         }
     }
@@ -148,7 +148,7 @@ public final class BridgedReplica implements Bridged {
         client.register(implementation(RaftClient.Listener.class, (method, arguments) -> notify(method.getName(), arguments[0])));
         Map<Integer, InetSocketAddress> staticVoters = new HashMap<>();
         settings.get("staticVoters").forEach(voter -> staticVoters.put(idOf(voter), addressOf(voter)));
-        client.initialize(staticVoters, storage.quorumState(), new Metrics(clock), implementation(ExternalKRaftMetrics.class, (method, arguments) -> null));
+        client.initialize(staticVoters, storage.quorumState(), new Metrics(clock), implementation(ExternalKRaftMetrics.class, (_, _) -> null));
         report("listening");
         while (client.isRunning()) {
             if (deleteBefore != null) storage.deleteBefore(deleteBefore);
@@ -167,7 +167,7 @@ public final class BridgedReplica implements Bridged {
         settings.get("bootstrapServers").forEach(host -> bootstrapServers.add(addressAt(host.asText())));
         var properties = Bridge.JSON.convertValue(settings.get("properties"), Map.class);
         // Kafka asks for the largest batch, and its buffers grow as needed.
-        var smallBuffers = implementation(MemoryPool.class, (method, arguments) -> method.getName().equals("tryAllocate") ? ByteBuffer.allocate(512) : null);
+        var smallBuffers = implementation(MemoryPool.class, (method, _) -> method.getName().equals("tryAllocate") ? ByteBuffer.allocate(512) : null);
         return Arguments.construct(KafkaRaftClient.class,
             OptionalInt.of(idOf(own)), directoryOf(own), new StringSerde(), network.channel(), thread.queue(), storage.reportingLog(),
             smallBuffers, clock, clock, settings.get("fetchWaitMs").asInt(), isController, "cluster", bootstrapServers,
@@ -197,7 +197,7 @@ public final class BridgedReplica implements Bridged {
         return null;
     }
 
-    private static List<Integer> numbersIn(Batch<?> batch) { return batch.records().stream().map(one -> Integer.valueOf((String) one)).toList(); }
+    private static List<Integer> numbersIn(Batch<?> batch) { return batch.records().stream().map(record -> Integer.valueOf((String) record)).toList(); }
 
     /** Reports a write, and blocks until the simulated disk has synced it. */
     void sync(Object... effect) {
@@ -230,13 +230,15 @@ public final class BridgedReplica implements Bridged {
 
     /** Kafka tells roles apart by their classes. Their `name` is only a label, which a patch may change. */
     private static String nameOf(EpochState role) {
-        if (role instanceof LeaderState) return "leader";
-        if (role instanceof FollowerState) return "follower";
-        if (role instanceof CandidateState) return "candidate";
-        if (role instanceof ProspectiveState) return "prospective";
-        if (role instanceof UnattachedState) return "unattached";
-        if (role instanceof ResignedState) return "resigned";
-        throw new LinkageError("the simulation lacks the role " + role.getClass().getSimpleName());
+        return switch (role) {
+            case LeaderState _ -> "leader";
+            case FollowerState _ -> "follower";
+            case CandidateState _ -> "candidate";
+            case ProspectiveState _ -> "prospective";
+            case UnattachedState _ -> "unattached";
+            case ResignedState _ -> "resigned";
+            default -> throw new LinkageError("the simulation lacks the role " + role.getClass().getSimpleName());
+        };
     }
 
     void noteMisfit(Throwable e) { misfit = e; }
@@ -245,7 +247,7 @@ public final class BridgedReplica implements Bridged {
     private Map<String, Object> described(Throwable e) {
         while (e.getCause() != null) e = e.getCause();
         var frames = Arrays.stream(e.getStackTrace()).filter(frame -> frame.getModuleName() == null && frame.getFileName() != null).toList();
-        boolean isOwn = !frames.isEmpty() && frames.get(0).getClassName().startsWith(OWN_CLASSES);
+        boolean isOwn = !frames.isEmpty() && frames.getFirst().getClassName().startsWith(OWN_CLASSES);
         if (isOwn || e instanceof LinkageError || e instanceof OutOfMemoryError || e instanceof java.io.IOException) noteMisfit(e);
         e.setStackTrace(frames.stream().filter(frame -> !frame.getClassName().startsWith(OWN_CLASSES)).toArray(StackTraceElement[]::new));
         Map<String, Object> described = Bridge.described(e, "fencepost.");

@@ -55,7 +55,7 @@ final class BridgedStorage {
         var segment = new ByteArrayOutputStream();
         for (JsonNode batch : disk.get("batches")) segment.write(bytesOf(batch).array());
         Files.write(folder.resolve("%020d.log".formatted(disk.get("startOffset").asLong())), segment.toByteArray());
-        for (JsonNode one : disk.get("snapshots")) Files.write(pathOf(snapshotIdOf(one)), bytesOf(one.get(2)).array());
+        for (JsonNode snapshot : disk.get("snapshots")) Files.write(pathOf(snapshotIdOf(snapshot)), bytesOf(snapshot.get(2)).array());
         if (!disk.get("initialVoters").isEmpty()) format(voterSetOf(disk.get("initialVoters")), time);
         if (disk.hasNonNull("election")) {
             var bytes = new ByteBufferAccessor(bytesOf(disk.get("election").get(1)));
@@ -90,7 +90,7 @@ final class BridgedStorage {
     private Scheduler scheduler() {
         return implementation(Scheduler.class, (method, arguments) -> {
             if (method.getName().equals("scheduleOnce")) postponed.add((Runnable) arguments[1]);
-            return implementation(ScheduledFuture.class, (cancel, unused) -> true);
+            return implementation(ScheduledFuture.class, (cancel, _) -> true);
         });
     }
 

@@ -65,11 +65,11 @@ final class MessageJson {
 
     private static void writeText(StringBuilder json, String text) {
         json.append('"');
-        for (char one : text.toCharArray()) {
-            if (one < ' ' || one > '~' || one == '"' || one == '\\') {
-                json.append("\\u%04x".formatted((int) one));
+        for (char character : text.toCharArray()) {
+            if (character < ' ' || character > '~' || character == '"' || character == '\\') {
+                json.append("\\u%04x".formatted((int) character));
             } else {
-                json.append(one);
+                json.append(character);
             }
         }
         json.append('"');

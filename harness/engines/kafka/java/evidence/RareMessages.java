@@ -16,7 +16,7 @@ final class RareMessages {
 
     /** Takes note of a message, and returns whether its sender has lately sent few with this purpose. */
     boolean isRare(int sender, String purpose) {
-        ArrayDeque<Long> times = lastNs.computeIfAbsent(new Sent(sender, purpose), first -> new ArrayDeque<>());
+        ArrayDeque<Long> times = lastNs.computeIfAbsent(new Sent(sender, purpose), _ -> new ArrayDeque<>());
         times.add(Simulation.nowNs());
         return times.size() <= OFTEN || times.remove() <= Simulation.nowNs() - WINDOW_NS;
     }

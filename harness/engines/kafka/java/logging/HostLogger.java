@@ -58,36 +58,36 @@ public final class HostLogger extends MarkerIgnoringBase {
 
     @Override public boolean isTraceEnabled() { return has(Level.TRACE); }
     @Override public void trace(String text) { log(Level.TRACE, text, (Object[]) null); }
-    @Override public void trace(String text, Object one) { log(Level.TRACE, text, one); }
-    @Override public void trace(String text, Object one, Object other) { log(Level.TRACE, text, one, other); }
+    @Override public void trace(String text, Object argument) { log(Level.TRACE, text, argument); }
+    @Override public void trace(String text, Object first, Object second) { log(Level.TRACE, text, first, second); }
     @Override public void trace(String text, Object... all) { log(Level.TRACE, text, all); }
     @Override public void trace(String text, Throwable cause) { log(Level.TRACE, text, cause); }
 
     @Override public boolean isDebugEnabled() { return has(Level.DEBUG); }
     @Override public void debug(String text) { log(Level.DEBUG, text, (Object[]) null); }
-    @Override public void debug(String text, Object one) { log(Level.DEBUG, text, one); }
-    @Override public void debug(String text, Object one, Object other) { log(Level.DEBUG, text, one, other); }
+    @Override public void debug(String text, Object argument) { log(Level.DEBUG, text, argument); }
+    @Override public void debug(String text, Object first, Object second) { log(Level.DEBUG, text, first, second); }
     @Override public void debug(String text, Object... all) { log(Level.DEBUG, text, all); }
     @Override public void debug(String text, Throwable cause) { log(Level.DEBUG, text, cause); }
 
     @Override public boolean isInfoEnabled() { return has(Level.INFO); }
     @Override public void info(String text) { log(Level.INFO, text, (Object[]) null); }
-    @Override public void info(String text, Object one) { log(Level.INFO, text, one); }
-    @Override public void info(String text, Object one, Object other) { log(Level.INFO, text, one, other); }
+    @Override public void info(String text, Object argument) { log(Level.INFO, text, argument); }
+    @Override public void info(String text, Object first, Object second) { log(Level.INFO, text, first, second); }
     @Override public void info(String text, Object... all) { log(Level.INFO, text, all); }
     @Override public void info(String text, Throwable cause) { log(Level.INFO, text, cause); }
 
     @Override public boolean isWarnEnabled() { return has(Level.WARN); }
     @Override public void warn(String text) { log(Level.WARN, text, (Object[]) null); }
-    @Override public void warn(String text, Object one) { log(Level.WARN, text, one); }
-    @Override public void warn(String text, Object one, Object other) { log(Level.WARN, text, one, other); }
+    @Override public void warn(String text, Object argument) { log(Level.WARN, text, argument); }
+    @Override public void warn(String text, Object first, Object second) { log(Level.WARN, text, first, second); }
     @Override public void warn(String text, Object... all) { log(Level.WARN, text, all); }
     @Override public void warn(String text, Throwable cause) { log(Level.WARN, text, cause); }
 
     @Override public boolean isErrorEnabled() { return has(Level.ERROR); }
     @Override public void error(String text) { log(Level.ERROR, text, (Object[]) null); }
-    @Override public void error(String text, Object one) { log(Level.ERROR, text, one); }
-    @Override public void error(String text, Object one, Object other) { log(Level.ERROR, text, one, other); }
+    @Override public void error(String text, Object argument) { log(Level.ERROR, text, argument); }
+    @Override public void error(String text, Object first, Object second) { log(Level.ERROR, text, first, second); }
     @Override public void error(String text, Object... all) { log(Level.ERROR, text, all); }
     @Override public void error(String text, Throwable cause) { log(Level.ERROR, text, cause); }
 }

@@ -23,20 +23,20 @@ final class CoordinatorQueries {
         try {
             describeTransactions(connection);
             fetchOffsets(connection);
-        } catch (IOException unanswered) {
+        } catch (IOException _) {
             // The clients' own requests show whether a coordinator has recovered.
         }
     }
 
     private static void describeTransactions(Connection connection) throws IOException {
         List<String> ids = connection.ask(new ListTransactionsRequestData(), 0, ListTransactionsResponseData::new)
-            .transactionStates().stream().map(one -> one.transactionalId()).sorted().toList();
+            .transactionStates().stream().map(state -> state.transactionalId()).sorted().toList();
         if (!ids.isEmpty()) connection.ask(new DescribeTransactionsRequestData().setTransactionalIds(ids), 0, DescribeTransactionsResponseData::new);
     }
 
     private static void fetchOffsets(Connection connection) throws IOException {
         List<OffsetFetchRequestGroup> groups = connection.ask(new ListGroupsRequestData(), 4, ListGroupsResponseData::new)
-            .groups().stream().map(one -> one.groupId()).sorted().map(id -> new OffsetFetchRequestGroup().setGroupId(id).setTopics(null)).toList();
+            .groups().stream().map(group -> group.groupId()).sorted().map(id -> new OffsetFetchRequestGroup().setGroupId(id).setTopics(null)).toList();
         if (!groups.isEmpty()) connection.ask(new OffsetFetchRequestData().setGroups(groups).setRequireStable(true), 8, OffsetFetchResponseData::new);
     }
 }

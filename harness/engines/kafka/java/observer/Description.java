@@ -32,7 +32,7 @@ final class Description {
         MetadataRequestData request = new MetadataRequestData().setTopics(null).setAllowAutoTopicCreation(false);
         MetadataResponseData metadata = connection.ask(request, 12, MetadataResponseData::new);
         Map<Object, Object> partitions = new TreeMap<>();
-        Observer.partitionsIn(metadata).forEach(one -> partitions.put(one.getFirst(), one.subList(1, one.size())));
+        Observer.partitionsIn(metadata).forEach(partition -> partitions.put(partition.getFirst(), partition.subList(1, partition.size())));
         Map<String, Object> topics = new TreeMap<>();
         for (var topic : metadata.topics()) topics.put(topic.name(), settings(connection, ConfigResource.Type.TOPIC, topic.name(), OF_TOPIC));
         Map<String, String> own = settings(connection, ConfigResource.Type.BROKER, Integer.toString(node), OF_BROKER);
@@ -57,7 +57,7 @@ final class Description {
         answer.resources().forEach(resource -> resource.acls().forEach(acl -> acls.add(List.of(
             ResourceType.fromCode(resource.resourceType()).name().toLowerCase(Locale.ROOT).replace('_', '-') + ":" + resource.resourceName(),
             acl.principal(), AclOperation.fromCode(acl.operation()).name(), AclPermissionType.fromCode(acl.permissionType()).name()))));
-        acls.sort((one, other) -> one.toString().compareTo(other.toString()));
+        acls.sort((left, right) -> left.toString().compareTo(right.toString()));
         return acls;
     }
 }

@@ -76,7 +76,7 @@ public final class Observer {
                 try {
                     try {
                         poll.run();
-                    } catch (IOException unanswered) {
+                    } catch (IOException _) {
                         // That is an answer too, for those who ask for it.
                     }
                     Thread.sleep(INTERVAL_MS);
@@ -146,7 +146,7 @@ public final class Observer {
         Map<String, Object> description;
         try {
             description = Description.of(node, new Connection(address, LONG_TIMEOUT_MS));
-        } catch (IOException unanswered) {
+        } catch (IOException _) {
             description = null;
         }
         tell("description", "node", node, "value", description);
@@ -197,7 +197,7 @@ public final class Observer {
                 BrokerHeartbeatRequestData heartbeat = new BrokerHeartbeatRequestData().setBrokerId(broker).setBrokerEpoch(STALE_EPOCH);
                 errors.put("BrokerHeartbeat", Errors.forCode(connection.ask(heartbeat, 1, BrokerHeartbeatResponseData::new).errorCode()).name());
             }
-        } catch (IOException unanswered) {
+        } catch (IOException _) {
             // Nothing is recorded of a request without a response.
         }
         tell("stale-requests", "node", order.get("node").asInt(), "errors", errors);

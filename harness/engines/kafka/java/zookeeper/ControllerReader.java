@@ -42,7 +42,7 @@ public final class ControllerReader {
     }
 
     private synchronized ZooKeeper session() throws IOException {
-        if (session == null || !session.getState().isAlive()) session = new ZooKeeper(ensemble, SESSION_MS, event -> { });
+        if (session == null || !session.getState().isAlive()) session = new ZooKeeper(ensemble, SESSION_MS, _ -> { });
         return session;
     }
 
@@ -55,7 +55,7 @@ public final class ControllerReader {
                 int broker = Messages.parse(new String(claim.getData(), UTF_8)).get("brokerid").asInt();
                 Observer.tell("controller", "node", broker, "epoch", Integer.parseInt(new String(epoch.getData(), UTF_8)));
             }
-        } catch (KeeperException unanswered) {
+        } catch (KeeperException _) {
             // The next poll may reach another server.
         }
     }

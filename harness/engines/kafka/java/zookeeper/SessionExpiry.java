@@ -24,7 +24,7 @@ record SessionExpiry(String ensemble, long session, byte[] password) implements 
             if (state == KeeperState.Expired) Observer.tell("session-ended", "session", session);
         } catch (IOException failure) {
             throw new UncheckedIOException(failure);
-        } catch (InterruptedException ended) {
+        } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }
     }

@@ -99,7 +99,7 @@ public final class FileNames {
         try {
             Files.createFile(Path.of(path));
             return true;
-        } catch (FileAlreadyExistsException exists) {
+        } catch (FileAlreadyExistsException _) {
             return false;
         }
     }
@@ -120,7 +120,7 @@ public final class FileNames {
         try {
             call.run();
             return true;
-        } catch (IOException | InvalidPathException failure) {
+        } catch (IOException | InvalidPathException _) {
             return false;
         }
     }

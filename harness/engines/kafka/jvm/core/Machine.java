@@ -62,7 +62,7 @@ public final class Machine {
         if (names != null || !Simulation.isSimulated() || !folder.isDirectory()) return names;
         try {
             Files.newDirectoryStream(folder.toPath()).close();
-        } catch (IOException reported) {
+        } catch (IOException _) {
             // `translated` has seen it.
         }
         failed("a folder cannot be listed");

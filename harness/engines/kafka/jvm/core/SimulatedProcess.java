@@ -136,7 +136,7 @@ public final class SimulatedProcess {
             while (hook.isAlive()) {
                 try {
                     hook.join();
-                } catch (InterruptedException ignored) {
+                } catch (InterruptedException _) {
                     // A JVM goes on waiting too.
                 }
             }

@@ -55,7 +55,7 @@ public final class ThreadInternals {
         VirtualThread dead = (VirtualThread) thread;
         dead.cont.tail = null;
         dead.cont.target = null;
-        dead.scheduler = continuation -> { };
+        dead.scheduler = _ -> { };
         dead.timeoutTask = null;
         dead.setThreadLocals(null);
         dead.setContextClassLoader(null);

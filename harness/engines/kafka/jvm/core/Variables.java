@@ -105,7 +105,7 @@ final class Variables {
     private static Field[] fieldsOf(Class<?> type) {
         try {
             return type.getDeclaredFields();
-        } catch (NoClassDefFoundError ofOptionalLibrary) {
+        } catch (NoClassDefFoundError _) { // a field's type is in an optional library
             return new Field[0];
         }
     }

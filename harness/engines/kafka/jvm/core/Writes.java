@@ -41,8 +41,8 @@ public final class Writes {
 
     // --- streams ---
 
-    public static void beforeWrite(FileOutputStream stream, int one) throws IOException {
-        beforeWrite(stream, new byte[] {(byte) one});
+    public static void beforeWrite(FileOutputStream stream, int value) throws IOException {
+        beforeWrite(stream, new byte[] {(byte) value});
     }
 
     public static void beforeWrite(FileOutputStream stream, byte[] bytes) throws IOException {
@@ -53,15 +53,15 @@ public final class Writes {
         beforeWrite(stream.fd, OWN_POSITION, bytes, offset, length);
     }
 
-    public static void beforeWrite(RandomAccessFile file, int one) throws IOException {
-        beforeWrite(file, new byte[] {(byte) one}, 0, 1);
+    public static void beforeWrite(RandomAccessFile file, int value) throws IOException {
+        beforeWrite(file, new byte[] {(byte) value}, 0, 1);
     }
 
     public static void beforeWrite(RandomAccessFile file, byte[] bytes, int offset, int length) throws IOException {
         beforeWrite(file.fd, OWN_POSITION, bytes, offset, length);
     }
 
-    public static void wrote(RandomAccessFile file, int one) throws IOException {
+    public static void wrote(RandomAccessFile file, int value) throws IOException {
         syncIfAsked(file.fd);
     }
 

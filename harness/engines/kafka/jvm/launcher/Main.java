@@ -76,7 +76,7 @@ public final class Main {
     private static void abandonStep(Commands commands) {
         try {
             commands.answer();
-        } catch (IOException | RuntimeException failure) {
+        } catch (IOException | RuntimeException _) {
             REAL_ERRORS.println(Simulation.escape());
         }
         Runtime.getRuntime().halt(1);
@@ -96,7 +96,7 @@ public final class Main {
     private static void exit(Path folder) {
         try (Stream<Path> files = Files.walk(folder)) {
             files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
-        } catch (IOException | RuntimeException ignored) {
+        } catch (IOException | RuntimeException _) {
             // The driver deletes the folder too.
         }
         Runtime.getRuntime().halt(0);
@@ -105,8 +105,8 @@ public final class Main {
     /** Sends what a simulated thread prints to the log of its host, or to the driver if it is of a user's program. */
     private static final class HostLog extends OutputStream {
         @Override
-        public void write(int one) {
-            write(new byte[] {(byte) one}, 0, 1);
+        public void write(int value) {
+            write(new byte[] {(byte) value}, 0, 1);
         }
 
         @Override

@@ -18,7 +18,7 @@ public final class ProcessBean {
         RuntimeMXBean ofJvm = ManagementFactory.getRuntimeMXBean();
         if (!(Programs.current() instanceof Program program)) return ofJvm;
         Class<?>[] types = {RuntimeMXBean.class};
-        return (RuntimeMXBean) Proxy.newProxyInstance(ProcessBean.class.getClassLoader(), types, (bean, method, arguments) -> {
+        return (RuntimeMXBean) Proxy.newProxyInstance(ProcessBean.class.getClassLoader(), types, (_, method, arguments) -> {
             try {
                 return switch (method.getName()) {
                     case "getName" -> ProcessHandle.current().pid() + "@" + InetAddress.getLocalHost().getHostName();

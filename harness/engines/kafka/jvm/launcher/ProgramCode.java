@@ -42,7 +42,7 @@ final class ProgramCode extends URLClassLoader {
         for (Library library : LIBRARIES) {
             try {
                 loadClass(library.prefix + library.type).getMethod(library.method).invoke(null);
-            } catch (ReflectiveOperationException | LinkageError unusable) {
+            } catch (ReflectiveOperationException | LinkageError _) {
                 // A program that needs the library tries again, which ends its run.
             }
         }

@@ -19,7 +19,7 @@ public final class StaticState {
     private static final MBeanServer NO_MBEANS = (MBeanServer) Proxy.newProxyInstance(
         StaticState.class.getClassLoader(),
         new Class<?>[] {MBeanServer.class},
-        (server, method, arguments) -> {
+        (_, method, _) -> {
             if (method.getReturnType() == boolean.class) return false;
             return method.getReturnType() == Set.class ? Set.of() : null;
         });
@@ -75,7 +75,7 @@ public final class StaticState {
                     value = field.get(value);
                 }
                 ((Map<?, ?>) value).clear();
-            } catch (ReflectiveOperationException otherBuild) {
+            } catch (ReflectiveOperationException _) {
                 // Its JVM only has to be replaced sooner.
             }
         });

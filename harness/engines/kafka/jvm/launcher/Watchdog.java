@@ -36,7 +36,7 @@ final class Watchdog extends Thread {
         this.abandonStep = abandonStep;
         this.exit = exit;
         setDaemon(true);
-        Signal.handle(new Signal("TERM"), signal -> isTerminated = true);
+        Signal.handle(new Signal("TERM"), _ -> isTerminated = true);
     }
 
     @Override

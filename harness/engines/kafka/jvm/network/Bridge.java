@@ -33,7 +33,7 @@ public final class Bridge {
 
     /** Connects the driver to a server, from a host that has no other process. */
     public void open(int number, Host from, Host to, int port) {
-        if (!from.isRunning()) from.start(() -> { while (true) LockSupport.park(); }, code -> { });
+        if (!from.isRunning()) from.start(() -> { while (true) LockSupport.park(); }, _ -> { });
         DriverEndpoint end = new DriverEndpoint(from.process(), number);
         ends.put(number, end);
         end.connect(new InetSocketAddress(to.address(), port));

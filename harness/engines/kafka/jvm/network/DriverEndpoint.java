@@ -44,7 +44,7 @@ final class DriverEndpoint extends Endpoint implements Bridge.End {
                 if (!unsent.peek().hasRemaining()) unsent.remove();
             }
             if (isReadable() || isClosing && unsent.isEmpty()) end();
-        } catch (IOException broken) {
+        } catch (IOException _) {
             end();
         }
     }

@@ -56,13 +56,13 @@ public final class Network {
 
     /** Returns the link from one host to another. */
     public Link link(int from, int to) {
-        return links.computeIfAbsent(pair(from, to), key -> new Link(from, to));
+        return links.computeIfAbsent(pair(from, to), _ -> new Link(from, to));
     }
 
     /** Resets every connection between two hosts, at both ends. */
-    public void reset(int one, int other) {
-        link(one, other).reset();
-        link(other, one).reset();
+    public void reset(int host, int other) {
+        link(host, other).reset();
+        link(other, host).reset();
     }
 
     /** Returns a hash of every byte that was sent, with its link and its time. */

@@ -53,7 +53,7 @@ final class SimulatedSelector extends AbstractSelector {
     @Override
     protected SelectionKey register(AbstractSelectableChannel channel, int interest, Object attachment) {
         requireOpen();
-        Port port = channel instanceof SimulatedChannel one ? one.endpoint : ((SimulatedServerChannel) channel).listener;
+        Port port = channel instanceof SimulatedChannel connection ? connection.endpoint : ((SimulatedServerChannel) channel).listener;
         Key key = new Key(channel, port, interest);
         key.attach(attachment);
         port.keys.add(key);
