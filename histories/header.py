@@ -327,6 +327,11 @@ class Header(_TypedObject):
         return self.target is None
 
     @property
+    def resets_to_start(self) -> bool:
+        """Whether a consumer without a valid offset begins at the start of the log."""
+        return self.consumer_properties.get("auto.offset.reset", "earliest").lower() == "earliest"
+
+    @property
     def has_implicit_commits(self) -> bool:
         """Whether consumers commit automatically or in a callback. Real clients record no operation for that."""
         return self.consumer_properties.get("enable.auto.commit") == "true" or "commit_on_revoke" in self.java_calls

@@ -95,6 +95,8 @@ def _why_withheld(scope: Scope, name: str, given: GivenProperties, has_own_class
         return Reason.UNKNOWN if reason in (None, Reason.SECRET) else reason
     if reason is not None or not item.value.isprintable():
         return reason or Reason.UNKNOWN
+    if (name, item.value.lower()) == ("auto.offset.reset", "none"):  # The workloads' groups begin without offsets.
+        return Reason.CLIENTS
     is_missing = _NAMES_CLASSES.fullmatch(name) and not has_own_classes and not _OF_KAFKA.fullmatch(item.value)
     is_tiered = name in (TIERED_BROKERS, TIERED_TOPIC)  # no release has a store
     return Reason.PLUGINS if is_missing or is_tiered or given.is_resolved(item) else None

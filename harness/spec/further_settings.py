@@ -36,11 +36,10 @@ class Reason(StrEnum):
 
 _SECURITY = r"(sasl|ssl|security)\..*"
 _OF_CLIENTS = {
-    Reason.HOSTS: re.compile(r"bootstrap\..*|client\.(rack|dns\.lookup)"),
+    Reason.HOSTS: re.compile(r"bootstrap\..*|client\.dns\.lookup"),
     Reason.SECURITY: re.compile(_SECURITY),
     Reason.CLIENTS: re.compile(
-        r"client\.id|group\.(id|instance\.id)|(key|value)\.(de)?serializer|auto\.offset\.reset"
-        r"|allow\.auto\.create\.topics"
+        r"client\.id|group\.(id|instance\.id)|(key|value)\.(de)?serializer|allow\.auto\.create\.topics"
     ),
     Reason.PLUGINS: re.compile(r"interceptor\.classes|metric\.reporters|partitioner\.class|config\.providers.*"),
 }

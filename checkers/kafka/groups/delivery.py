@@ -14,10 +14,11 @@ not returned. If the consumer dies now, the group never gets that record.
 *CleanHandOver.* Example: a consumer commits offset 7 for a revocation, and returns the record at 7 while it waits for
 the response. The next owner returns that record again (KAFKA-14196).
 
-*AutoCommitNotAhead*, *CleanHandOver.* Consumers are taken to start at the earliest offset. The polls of a transaction
-count too. After a loss, only findings about the lost offsets are tolerated, and a repetition if the group has lost a
-commit of that partition. These are counted as not checked:
+*AutoCommitNotAhead*, *CleanHandOver.* The polls of a transaction count too. After a loss, only findings about the lost
+offsets are tolerated, and a repetition if the group has lost a commit of that partition. These are counted as not
+checked:
 
+- A skipped record, unless auto.offset.reset is `earliest`.
 - A skipped record below an offset that a client may have set without having read up to it, or that a seek has passed.
 - A skipped record that some replica had deleted by retention before, or compacted away for its key.
 - A skipped record of a real cluster that retention may have removed first, or that may have replaced a marker after a
@@ -380,7 +381,11 @@ class Delivery(ConsumerChecker):
     def _may_skip(self, rule: Rule, group: str, key: str, offset: int, event: Event) -> bool:
         """Whether the group had a reason to pass the offset unread. If so, count the check as skipped."""
         reason = self._moved.why_skipped(group, key, offset, event.index)
-        if offset < self._log_starts.get(key, 0) or self.state.ledger.is_offset_compacted(key, offset, event.index):
+        if (
+            not self.header.resets_to_start
+            or offset < self._log_starts.get(key, 0)
+            or self.state.ledger.is_offset_compacted(key, offset, event.index)
+        ):
             reason = NOT_OBSERVED
         elif self._is_real and self.header.has_transactions:
             elections = unclean_elections(self.state.timeline, key)

@@ -55,12 +55,14 @@ class Resumed(NamedTuple):
     first: the offset of its first record.
     lowest: the offset after the last record before that one; 0 if there is none. Only markers lie in between.
     end: the log is known to reach this far. A position beyond the end is reset to the log's start.
+    skips_at_reset: auto.offset.reset chooses a later offset than that.
     """
 
     lowest: int
     first: int
     end: int
     at: int
+    skips_at_reset: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,9 +90,9 @@ class Offset(KafkaObject):
                 return stored
             case "fetch", (offset, at):
                 is_legal = offset == state.offset or (offset == NO_OFFSET and state.due <= at)
-            case "poll", Resumed(lowest, first, end, at):
+            case "poll", Resumed(lowest, first, end, at, skips_at_reset):
                 may_reset = state.offset == NO_OFFSET or state.offset > end or state.due <= at
-                is_legal = lowest <= state.offset <= first or (lowest == 0 and may_reset)
+                is_legal = lowest <= state.offset <= first or (may_reset and (lowest == 0 or skips_at_reset))
         return state if is_legal else Inconsistent(f"it is {state.offset}")
 
 

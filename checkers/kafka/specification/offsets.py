@@ -397,5 +397,5 @@ def _may_have_sent(call: ClientCall[ev.CommitOffsets], request: ev.GroupRequest)
 def _may_show(read: Sighting, stored: Stored) -> bool:
     seen = read.argument
     if isinstance(seen, Resumed):
-        return seen.lowest == 0 or seen.lowest <= stored.offset <= seen.first
+        return seen.lowest == 0 or seen.skips_at_reset or seen.lowest <= stored.offset <= seen.first
     return bool(seen[0] == stored.offset or (seen[0] == NO_OFFSET and stored.due <= seen[1]))

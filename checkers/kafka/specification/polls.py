@@ -52,7 +52,7 @@ class Polls:
         self._header, self._state = header, state
         self._is_kept: dict[str, bool] = {}
         self._acknowledged: dict[tuple[Life, str], list[int]] = {}
-        self._resets_to_start = header.consumer_properties.get("auto.offset.reset", "earliest") == "earliest"
+        self._resets_to_start = header.resets_to_start
         self.starts: list[Start] = []
         self.idle: dict[Offset, list[tuple[ClientCall[ev.Poll], bool]]] = defaultdict(list)
         #: By consumer and partition. An assignment is kept until the next record.
@@ -171,7 +171,11 @@ class Polls:
     def _note_start(self, own: Offset, record: tuple[int, str], call: ClientCall[ev.Poll | ev.Txn]) -> None:
         partition, position, assignment = own.key, self._positions.get(own), self._assignments.get(own)
         first, life = record[0], self._life_at(topic_of(partition), call.answer)
-        lowest = self._after_previous(life, partition, record) if life and self._resets_to_start else 0
+        lowest = (
+            self._after_previous(life, partition, record)
+            if life and self._shows_skips(life, partition, call.answer)
+            else 0
+        )
         if lowest and life and self._has_expired(life, partition, lowest - 1, call.answer):
             lowest = 0  # A broker that stores its log start late brings deleted records back.
         subject = Offset(own.group, partition)
@@ -186,8 +190,15 @@ class Polls:
         if since is None or life is None or own in self._unknown:
             return
         if subject == own or not self._may_know_former_topic(own, life):
-            resumed = Resumed(lowest, first, self._end_before(partition, since), call.answer.index)
+            resumed = Resumed(
+                lowest, first, self._end_before(partition, since), call.answer.index, not self._resets_to_start
+            )
             self.starts.append(Start(subject, resumed, since, call, position))
+
+    def _shows_skips(self, life: Life, partition: str, poll: Event) -> bool:
+        """Whether a skip can be told from a reset to the end, which follows if a position's record has been deleted."""
+        is_whole = life.is_first and self._shows_removals(topic_of(partition))
+        return self._resets_to_start or (is_whole and not self._has_expired(life, partition, 0, poll))
 
     def _after_previous(self, life: Life, partition: str, record: tuple[int, str]) -> int:
         """Return the offset after the last record below this one that every consumer must get, or 0."""

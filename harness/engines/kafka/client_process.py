@@ -61,9 +61,9 @@ class ClientProcess:
             "open_transaction_ms": self._open_transaction_us // 1_000,
             "producer": {**setup.producer, **own},
             "consumer": {
+                "auto.offset.reset": "earliest",
                 **setup.consumer,
                 **own,
-                "auto.offset.reset": "earliest",
                 "allow.auto.create.topics": "false",
             },
             "admin": known(setup.consumer, _OF_ADMIN) | common,

@@ -157,7 +157,7 @@ class VirtualSetup:
     @property
     def checked_consumer(self) -> dict[str, str]:
         """The consumers' settings for the checkers."""
-        return known(self.consumer, (*SUPPORTED, *_CLIENT_TIMES))
+        return known(self.consumer, (*SUPPORTED, *_CLIENT_TIMES, "auto.offset.reset"))
 
     @cached_property
     def consumer(self) -> dict[str, str]:

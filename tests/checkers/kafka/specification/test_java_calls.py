@@ -99,6 +99,25 @@ def test_a_seek_finds_the_start_or_the_end_of_the_log(seek: tuple[str, int], is_
     assert rules(history, "kept-logs") == ["LatestOffsetCommitted"] * is_wrong
 
 
+@pytest.mark.parametrize(
+    ("reset", "step", "expected"),
+    [
+        ("latest", "rebalance", []),
+        ("earliest", "rebalance", ["CommittedOffsetReadable"]),
+        ("latest", "commit and rebalance", ["CommittedOffsetReadable"]),
+        ("latest", "", ["PollContinuesAtPosition"]),
+    ],
+)
+def test_a_consumer_skips_to_the_latest_offset_only_without_another(reset: str, step: str, expected: list[str]) -> None:
+    history = reading(consumer_properties={"auto.offset.reset": reset})
+    if "commit" in step:
+        history.commit(2)
+    if "rebalance" in step:
+        observe(history, "consumer-rebalanced", how="assigned", partitions=[KEY])
+    read(history, 4)
+    assert rules(history, "kept-offsets") == expected
+
+
 @pytest.mark.parametrize(("sought", "is_wrong"), [(5, False), (4, True)])
 def test_a_commit_passes_only_the_unread_records_that_a_seek_has_passed(sought: int, is_wrong: bool) -> None:
     history = reading()

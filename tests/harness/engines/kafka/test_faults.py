@@ -189,6 +189,18 @@ def test_consumers_pause_seek_and_commit_in_callbacks(fencepost: Command) -> Non
     }
 
 
+def test_consumers_have_the_given_rack_and_offset_reset(fencepost: Command) -> None:
+    settings = "--consumer-property", "auto.offset.reset=latest", "--consumer-property", "client.rack=a"
+    report, history = run_of_file(fencepost, "java-calls", *settings)
+    assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
+    polls = (event for event in history.events if isinstance(event, ev.Poll) and event.type == OK)
+    assert min(offset for poll in polls for offset, _ in poll.records.get("orders-0", ())) > 0
+    assert (
+        "client.rack"
+        in json.loads(Path(report["run_directory"], "spec.json").read_text())["further_settings"]["consumers"]
+    )
+
+
 def test_calls_of_javas_consumer_that_never_take_place_are_unknown(fencepost: Command) -> None:
     member = {"at": "4500ms", "client": 0, "group": "g"}
     workload = [

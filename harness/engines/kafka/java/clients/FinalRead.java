@@ -79,7 +79,7 @@ final class FinalRead {
 
     private KafkaConsumer<byte[], byte[]> newReader(String isolationLevel) {
         return client.newConsumer(Messages.fields(
-            "isolation.level", isolationLevel, "group.protocol", "classic", "enable.auto.commit", false, "auto.offset.reset", "none",
+            "isolation.level", isolationLevel, "group.protocol", "classic", "enable.auto.commit", false, "auto.offset.reset", "none", "client.rack", "",
             "bootstrap.servers", client.superUserServers(), "max.poll.records", Integer.MAX_VALUE, "max.partition.fetch.bytes", 1 << 20));
     }
 }

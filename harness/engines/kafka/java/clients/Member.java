@@ -151,8 +151,8 @@ final class Member implements ConsumerRebalanceListener {
         if (operation.text("instance") != null) wanted.put("group.instance.id", operation.text("instance"));
         if (operation.has("protocol")) wanted.put("group.protocol", operation.text("protocol"));
         if (operation.has("auto_commit")) wanted.put("enable.auto.commit", operation.flag("auto_commit"));
-        // A pipeline's offsets must commit or abort with its outputs.
-        if (operation.text("output") != null) wanted.put("enable.auto.commit", false);
+        // A pipeline's offsets must commit or abort with its outputs, and it must read all its input.
+        if (operation.text("output") != null) wanted.putAll(Map.of("enable.auto.commit", false, "auto.offset.reset", "earliest"));
         if (operation.has("assignor")) {
             wanted.put(usesConsumerProtocol(operation) ? "group.remote.assignor" : "partition.assignment.strategy", operation.text("assignor"));
         }
