@@ -254,7 +254,7 @@ class ServerExamined(Observation, f="server-examined", section=Section.REAL_CLUS
 
 
 class ClientSpun(Observation, f="client-spun", section=Section.REAL_CLUSTERS):
-    """In virtual time, a thread of a Java client has polled its connections in vain for `lasted_us`, nearly without a wait."""
+    """In virtual time, a thread of a Java client has polled its connections in a busy loop for `lasted_us`."""
 
     thread: str
     lasted_us: int
