@@ -499,6 +499,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="a deposed coordinator gives a producer a fatal error",
         workaround="restart the producer",
+        trigger="A coordinator gives a fatal error after another broker has begun to lead its partition. It concerns "
+        "only the transaction that gets this response.",
     ),
     _bug(
         "TXN-DEPOSED-OFFSET-FETCH",

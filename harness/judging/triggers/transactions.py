@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from itertools import islice, takewhile
+from operator import attrgetter
 
 from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
 from fencepost.checkers.suite.damage import DamageKind
@@ -107,6 +108,21 @@ def _answers_without_logs(history: History) -> Iterator[Sign]:
             ends = (end for end in history.later(response.index, ev.Txn, key=key) if end.error == response.error)
             for event in (response, *islice(ends, 1)):
                 yield Sign(response, "TXN-LOAD-WITHOUT-LOG", key, events=only(event))
+
+
+@finds("TXN-DEPOSED-COORDINATOR")
+def _fatal_errors_of_deposed_coordinators(history: History) -> Iterator[Sign]:
+    for response in history.all(ev.TxnResponse):
+        if response.error not in (errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_ID_MAPPING):
+            continue
+        if (state := history.last(response.index, ev.TxnStateWritten, key=response.key)) is None:
+            continue
+        starts = history.earlier(response.index, ev.LeaderStart, key=state.partition)
+        newest = max(starts, key=attrgetter("leader_epoch"), default=None)
+        if newest is not None and newest.node != response.node:
+            ends = (end for end in history.later(response.index, ev.Txn, key=response.key) if end.error)
+            for end in (end for end in islice(ends, 1) if end.error == response.error):
+                yield Sign(response, "TXN-DEPOSED-COORDINATOR", response.key, events=only(end))
 
 
 @finds("ZK-SKIPPED-MARKER")

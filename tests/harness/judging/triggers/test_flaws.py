@@ -518,6 +518,16 @@ def _elected_without_log(has_trigger: bool) -> Failure:
     return cluster, at(response, "TxnResponseIsTrue", "app")
 
 
+@written("TXN-DEPOSED-COORDINATOR")
+def _deposed_coordinator(has_trigger: bool) -> Failure:
+    cluster, state = Cluster(), {"state": "Ongoing", "why": "add", "partitions": [], "partition": "t-0"}
+    cluster.of_replica("leader-start", 2, epoch=1)
+    cluster.observe("txn-state-written", 2, state, "app", producer_id=7)
+    cluster.observe("txn-response", 1 if has_trigger else 2, {"request": 1}, "app", error="PRODUCER_FENCED")
+    failure = cluster.client("fail", "txn", "app", {"sends": []}, 0, "PRODUCER_FENCED")
+    return cluster, at(failure, "NoSpuriousFatalError", "app")
+
+
 @written("VOTER-CHANGE-MISDIRECTED")
 def _voter_change_after_failover(has_trigger: bool) -> Failure:
     cluster = Cluster()
