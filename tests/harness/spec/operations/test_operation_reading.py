@@ -35,6 +35,7 @@ PLAUSIBLE: tuple[Any, ...] = (
     "classic",
     "log.retention.ms",
     "leave",
+    "back",
     "close",
     "load",
     "commit",
