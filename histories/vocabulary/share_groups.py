@@ -102,6 +102,13 @@ class ShareSessionEnded(ShareEvent, f="share-session-ended"):
     partitions: Sequence[str] | None = None
 
 
+class ShareHeartbeatDelayed(ShareEvent, f="share-heartbeat-delayed"):
+    """Whole Kafka: a client has waited for at least a second for the response to the heartbeat of `sent_us`."""
+
+    sent_us: int
+    is_joining: bool
+
+
 class ShareFetched(ShareEvent, f="share-fetched", key="partition"):
     """A real broker answered a client's ShareFetch with locked records.
 

@@ -73,6 +73,17 @@ def _loops_during_heartbeats(history: History) -> Iterator[Sign]:
                 yield Sign(loop, flaw, f"broker {loop.node}", until_us=loop.time_us, events=only(loop))
 
 
+@finds("KAFKA-19804", "KAFKA-21031")
+def _loops_during_share_heartbeats(history: History) -> Iterator[Sign]:
+    """A share consumer has the same code, but the history shows only its delayed heartbeats."""
+    for loop in (loop for loop in history.all(ev.ClientSpun) if loop.thread == _NETWORK_THREAD):
+        began_us = loop.time_us - loop.lasted_us
+        for delay in history.all(ev.ShareHeartbeatDelayed, node=loop.node):
+            if delay.sent_us <= began_us + _ANSWERED_US and began_us <= delay.time_us:
+                flaw = "KAFKA-19804" if delay.is_joining else "KAFKA-21031"
+                yield Sign(loop, flaw, f"broker {loop.node}", until_us=loop.time_us, events=only(loop))
+
+
 @finds("KAFKA-20131")
 def _lags_of_paused_partitions(history: History) -> Iterator[Sign]:
     known: set[tuple[str | None, str]] = set()

@@ -59,6 +59,7 @@ _SENTENCES = {
     "share-initializing": "{who} asked for the first state of {topic_id} {partitions} for share group {key}",
     "share-session-ended": "{who} ended the session of {member} of share group {key}",
     "share-fetched": "{who} sent {offsets} of {key} to client {client} of share group {group}",
+    "share-heartbeat-delayed": "{who} had waited long for the response to a heartbeat of share group {key}",
     "share-loading": "{who} asked for the state of {key} for share group {group}",
     "share-loaded": "{who} loaded {key} for share group {group} from offset {start_offset}",
     "share-unloaded": "{who} forgot the locks of share group {group} on {key}",

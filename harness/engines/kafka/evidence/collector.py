@@ -32,6 +32,7 @@ from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
 from fencepost.harness.engines.kafka.evidence.served_metadata import MetadataResponses
 from fencepost.harness.engines.kafka.evidence.share_fetches import ShareFetches
+from fencepost.harness.engines.kafka.evidence.share_heartbeats import ShareHeartbeats
 from fencepost.harness.engines.kafka.evidence.storms import LOOKUPS, RequestRates
 from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoordinators
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
@@ -65,7 +66,7 @@ _OF_KRAFT = (
     ev.RaftSnapshotCreated,
     *(ev.Promise, ev.ControllerRenounced, ev.ControllerRequest, ev.ControllerResponse, ev.BrokerState),
     ev.LateRequest,
-    ev.ShareFetched,
+    *(ev.ShareFetched, ev.ShareHeartbeatDelayed),
 )
 _OF_ZOOKEEPER = (ev.ZkCommitted, ev.BrokerList, ev.ControlRequest)
 _OF_MIGRATION = (ev.MigrationStep, ev.MigrationState, ev.MigrationClaimed, ev.MigrationWritten, ev.MigrationReleased)
@@ -145,6 +146,7 @@ class EvidenceCollector:
         yield from self._of_side(self._controllers.subscriptions(), is_quorum=True)
         yield from LateRequests(self._journal).subscriptions()
         yield from ShareFetches(self._journal).subscriptions()
+        yield from ShareHeartbeats(self._journal, lambda: self._recorder.now_us).subscriptions()
         yield from self._of_side(fences.subscriptions(), is_quorum=True)
 
     def _of_side(self, subscriptions: Iterator[Subscription], is_quorum: bool) -> Iterator[Subscription]:

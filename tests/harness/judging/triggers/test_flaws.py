@@ -528,6 +528,16 @@ def _deposed_coordinator(has_trigger: bool) -> Failure:
     return cluster, at(failure, "NoSpuriousFatalError", "app")
 
 
+@pytest.mark.parametrize(
+    ("client", "sent_us", "is_known"), [(1001, 0, True), (1002, 0, False), (1001, 3_000_000, False)]
+)
+def test_a_share_consumer_may_spin_only_from_a_delayed_heartbeat(client: int, sent_us: int, is_known: bool) -> None:
+    cluster = Cluster()
+    loop = cluster.observe("client-spun", 1001, {"thread": "consumer_background_thread", "lasted_us": cluster.now_us})
+    cluster.observe("share-heartbeat-delayed", client, {"sent_us": sent_us, "is_joining": False}, "g")
+    assert is_accepted(cluster, at(loop, "NoBusyClient", None, 1001)) == is_known
+
+
 @written("VOTER-CHANGE-MISDIRECTED")
 def _voter_change_after_failover(has_trigger: bool) -> Failure:
     cluster = Cluster()
