@@ -93,6 +93,10 @@ class CompactedTopics(BaseChecker):
         """Leave the claim open if the written keys met no read, or no compaction, in these partitions."""
         if not checked:
             self.gap("no final-read covers an acknowledged record with a key, so the keys were not tested")
+        writes = self.state.calls.of(ev.Produce)
+        deletions = [write for write in writes if any(map(is_tombstone, write.asked.records))]
+        if checked and deletions and not any(write.is_ok and write.asked.key in checked for write in deletions):
+            self.gap("no final-read covers an acknowledged tombstone, so no deletion was tested")
         for key in sorted(checked):
             if self._is_compacted(key) and not self.state.timeline.all(ev.LogCompacted, key=key):
                 advice = "lower segment.ms and log.cleaner.backoff.ms, or write a key more often"

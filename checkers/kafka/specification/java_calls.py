@@ -82,8 +82,9 @@ class JavaCalls(BaseChecker):
         commits: list[ClientCall[ev.CommitOffsets | ev.ShareAcknowledge]]
         commits = calls.of(ev.CommitOffsets, ev.ShareAcknowledge)
         untested = {
-            "paused": not any(self._has_paused(poll) for poll in polls) and "no poll paused an assigned partition",
-            "seek": not timeline.all(ev.ConsumerSought) and "no seek took place; poll a record first",
+            "paused": not self.header.has_generated_calls and self._why_pause_is_untested(polls),
+            "seek": all(seek.offset == seek.former for seek in timeline.all(ev.ConsumerSought))
+            and "no seek moved a position; poll a record first, and leave some unread for a seek to the end",
             "current_lag": not any(poll.answer.lags for poll in polls) and "no lag was asked of an assigned partition",
             "commit_on_revoke": not any(callback.committed for callback in timeline.all(ev.ConsumerRebalanced))
             and "no commit in a rebalance callback succeeded; poll a record before the rebalance",
@@ -98,13 +99,37 @@ class JavaCalls(BaseChecker):
                 self.gap(why)
         return super().finish()
 
-    def _has_paused(self, poll: ClientCall[ev.Poll]) -> bool:
+    def _paused_by(self, poll: ClientCall[ev.Poll]) -> list[str]:
+        """Return the partitions that a poll has paused while its consumer owned them."""
         consumer = self.state.timeline.consumers.at(poll.answer.index).get(poll.answer.consumer or "")
-        return consumer is not None and not consumer.owned.keys().isdisjoint(poll.asked.paused)
+        return [key for key in poll.asked.paused if consumer is not None and key in consumer.owned]
+
+    def _why_pause_is_untested(self, polls: list[ClientCall[ev.Poll]]) -> str | None:
+        named = {key for poll in self.state.calls.of(ev.Poll) for key in poll.asked.paused}
+        held = {key for poll in polls for key in self._paused_by(poll) if self._has_unread_record(poll.answer, key)}
+        if held and held == named:
+            return None
+        return (
+            f"no poll paused {min(named - held, default='a partition')} while it was assigned and had an unread record"
+        )
+
+    def _has_unread_record(self, poll: ev.Poll, key: str) -> bool:
+        append = self.state.timeline.last(poll.index, ev.LogAppend, key=key)
+        return append is not None and self._position(poll, key) < append.base_offset + len(append.records)
+
+    def _position(self, poll: ev.Poll, key: str) -> int:
+        """Return where the last record or seek before a poll has left its consumer, or 0."""
+        for event in self.state.timeline.earlier(poll.index, ev.Poll, ev.ConsumerSought):
+            match event:
+                case ev.ConsumerSought() if (event.consumer, event.partition) == (poll.consumer, key):
+                    return event.offset
+                case ev.Poll() if event.consumer == poll.consumer and event.records.get(key):
+                    return event.records[key][-1][0] + 1
+        return 0
 
     def _check_pause(self, poll: ClientCall[ev.Poll]) -> None:
         answer = poll.answer
-        self.compared(PAUSES, int(self._has_paused(poll)))
+        self.compared(PAUSES, int(bool(self._paused_by(poll))))
         for partition in poll.asked.paused:
             if records := answer.records.get(partition):
                 message = (

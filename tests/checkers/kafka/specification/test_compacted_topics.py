@@ -96,7 +96,11 @@ def test_a_late_consumer_may_pass_only_the_records_that_were_compacted_away(fenc
 
 @pytest.mark.parametrize(
     ("operations", "gap"),
-    [(WRITES, "no final-read covers"), ([WRITES[0], FINAL_READ], "so compaction was not tested")],
+    [
+        (WRITES, "no final-read covers"),
+        ([WRITES[0], FINAL_READ], "so compaction was not tested"),
+        ([WRITES[0], WRITES[3] | {"partition": 4}, WRITES[5], FINAL_READ], "so no deletion was tested"),
+    ],
 )
 def test_keys_without_a_final_read_or_a_compaction_are_unknown(
     fencepost: Command, operations: list[object], gap: str

@@ -44,6 +44,29 @@ def test_only_a_written_call_must_take_place(call: str, is_generated: bool) -> N
 
 
 @pytest.mark.parametrize(
+    ("written", "read", "paused", "gaps"),
+    [(1, 0, [KEY], 0), (0, 0, [KEY], 1), (1, 1, [KEY], 1), (1, 0, [KEY, "o-9"], 1)],
+)
+def test_each_paused_partition_must_hold_back_a_record(written: int, read: int, paused: list[str], gaps: int) -> None:
+    history = with_owner("paused")
+    if written:
+        append = {"topic_id": "orders", "role": "leader", "base_offset": 0, "records": ["x"]}
+        history.observe("log-append", 11, append, KEY, leader_epoch=0)
+    if read:
+        poll(history, records={KEY: [[0, "x"]]})
+    (result,) = poll(history, paused=paused).checked(JavaCalls)
+    assert len(result.gaps) == gaps
+
+
+@pytest.mark.parametrize("offset", [2, 5])
+def test_a_written_seek_must_move_a_position(offset: int) -> None:
+    history, seek = with_owner("seek"), {"partition": KEY, "where": "end", "former": 2, "offset": offset}
+    history.observe("consumer-sought", 1001, {"consumer": "a", "member": "a", **seek}, "billing")
+    (result,) = poll(history).checked(JavaCalls)
+    assert len(result.gaps) == (offset == 2)
+
+
+@pytest.mark.parametrize(
     ("protocol", "seconds", "is_wrong"), [("consumer", 6, True), ("consumer", 1, False), ("classic", 6, False)]
 )
 def test_a_close_that_its_process_does_not_outlive_is_checked_by_its_duration(
