@@ -17,7 +17,7 @@ BUSY = Rule(
 
 
 class BusyLoops(BaseChecker):
-    """Reports the first long busy loop of each thread."""
+    """Reports each recorded busy loop, because a known flaw may explain only the first."""
 
     name = "busy-loops"
     claim = ClaimKind.RECOVERY
@@ -31,9 +31,8 @@ class BusyLoops(BaseChecker):
 
     @handles()
     def _on_loop(self, loop: ev.ClientSpun) -> None:
-        if self.is_new(loop.node, loop.thread):
-            message = (
-                f"At {seconds(loop.time_us)} thread {loop.thread} of client {loop.node} had polled its connections for "
-                f"{seconds(loop.lasted_us)} in a busy loop"
-            )
-            self.report(BUSY, message, loop, node=loop.node)
+        message = (
+            f"At {seconds(loop.time_us)} thread {loop.thread} of client {loop.node} had polled its connections for "
+            f"{seconds(loop.lasted_us)} in a busy loop"
+        )
+        self.report(BUSY, message, loop, node=loop.node)

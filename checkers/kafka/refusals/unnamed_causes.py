@@ -47,7 +47,7 @@ class UnnamedCauses(BaseChecker):
         if request is None or request.api not in _COMMITS:
             return
         self.compared(NAMES_CAUSE)
-        if response.error == "UNKNOWN_SERVER_ERROR" and self.is_new(response.key, request.api):
+        if response.error == "UNKNOWN_SERVER_ERROR":
             message = (
                 f"At {seconds(response.time_us)} broker {response.node} refused a commit of group {response.key} with "
                 "UNKNOWN_SERVER_ERROR, which does not tell the application what to do"
@@ -57,7 +57,7 @@ class UnnamedCauses(BaseChecker):
     @handles(FAIL, INFO)
     def _on_failure(self, call: _OfAdmin) -> None:
         self.compared(NAMES_CAUSE)
-        if call.error in _OF_MISTAKES and self.is_new(call.f, call.error):
+        if call.error in _OF_MISTAKES and self.is_new(call.f, call.key, call.error):
             name = f"{call.f} {call.key or ''}".rstrip()
             message = f"At {seconds(call.time_us)} the Admin client failed a valid {name} with {call.error}"
             self.report(NAMES_CAUSE, message, call)

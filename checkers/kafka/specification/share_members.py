@@ -143,7 +143,7 @@ class ShareService(BaseChecker):
                     )
                     cause = loss_of_whole_state(state, group, [topic_of(key)], poll, index_of(key))
                     self.report(SERVED, message, poll, (unserved[0].index,), key=key, cause=cause)
-                    return
+                    break
 
     def _led_by(self, nodes: set[int], key: str) -> Iterator[Span]:
         starts = self.state.timeline.all(ev.LeaderStart, key=key)

@@ -68,7 +68,7 @@ class LocalRetention(BaseChecker):
         in_time = (
             offset for start, offset in deletions if start.topic_id == stored.topic_id and start.time_us <= due_us
         )
-        if max(in_time, default=0) < stored.end_offset and self.is_new(key):
+        if (stalled_at := max(in_time, default=0)) < stored.end_offset and self.is_new(key, stalled_at):
             message = (
                 f"Broker {node} copied {offsets_words(stored.start_offset, stored.end_offset)} of {key} at "
                 f"{seconds(stored.time_us)}. At {seconds(due_us)} its disk still had that segment, beyond "

@@ -46,6 +46,14 @@ def test_an_admin_fails_only_with_an_exception_of_kafka(error: str, is_broken: b
     assert history.broken(UnnamedCauses) == ["FailureNamesItsCause"] * is_broken
 
 
+def test_an_unnamed_error_does_not_hide_later_ones() -> None:
+    history = whole_kafka()
+    for key in (None, "app"):
+        history.exchange("commit", "a", "UNKNOWN_SERVER_ERROR")
+        history.asks("describe-transactions", key, {}, "IllegalArgumentException")
+    assert history.broken(UnnamedCauses) == ["FailureNamesItsCause"] * 4
+
+
 @pytest.mark.parametrize("has_fault", [True, False])
 @pytest.mark.parametrize("f", ["list-groups", "describe-transactions"])
 def test_a_listing_fails_only_with_a_cause(f: str, has_fault: bool) -> None:
@@ -148,3 +156,32 @@ def test_a_copied_segment_leaves_the_leaders_disk(deleted_s: int, circumstance: 
         "local-log-start", 11, {"topic_id": "orders", "local_start_offset": 1}, KEY, leader_epoch=0
     )
     assert history.at(30).broken(LocalRetention) == ["TieringCatchesUp"] * is_broken
+
+
+def test_each_stall_of_local_retention_is_reported_once() -> None:
+    times = {"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100"}
+    history = whole_kafka(properties={"remote.log.storage.system.enable": "true", **times})
+    limit = {"resource_type": "topic", "resource_name": "orders", "name": "local.retention.ms", "value": "1000"}
+    history.commit(("ConfigRecord", limit))
+    leads(history, 11)
+    for offset, second in enumerate((20, 20, 40)):
+        if offset == 2:
+            start = {"topic_id": "orders", "local_start_offset": offset}
+            history.at(30).observe("local-log-start", 11, start, KEY, leader_epoch=0)
+        segment = {"topic_id": "orders", "segment": f"s{offset}", "start_offset": offset, "end_offset": offset + 1}
+        history.at(second).observe("segment-copying", 11, {**segment, "max_timestamp_us": 0}, KEY, leader_epoch=0)
+        history.observe("segment-stored", 1000, {**segment, "broker": 11}, KEY)
+    assert history.at(50).broken(LocalRetention) == ["TieringCatchesUp"] * 2
+
+
+def test_each_wait_of_a_share_consumer_is_reported() -> None:
+    history = whole_kafka(workload="share", properties={"group.share.session.timeout.ms": "1000"})
+    leads(history, 11)
+    history.asks("alter-group-config", "g", {"name": "share.auto.offset.reset", "value": "earliest"}).at(20)
+    for offset in range(2):
+        history.asks("produce", KEY, {**WRITE, "records": [f"r{offset}"], "base_offset": offset})
+        for _ in range(30):
+            history.asks("share-poll", "g", {"consumer": "c", "topics": ["orders"], "records": {}}, seconds=0.5)
+        fetch = {"group": "g", "state_log": "s-0", "client": 1001, "asked": 0, "ranges": [[offset, offset, 1]]}
+        history.observe("share-fetched", 11, fetch, KEY)
+    assert history.broken(ShareService) == ["ShareMemberIsServed"] * 2

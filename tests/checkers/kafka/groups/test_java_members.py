@@ -53,8 +53,8 @@ def test_a_description_lacks_the_partitions_that_a_waiting_member_has_revoked(mi
 
 
 @pytest.mark.parametrize("loops", [0, 1, 2])
-def test_a_thread_that_spins_is_reported_once(loops: int) -> None:
+def test_each_busy_loop_is_reported_so_that_a_known_one_hides_no_other(loops: int) -> None:
     history = with_owner()
     for _ in range(loops):
         history.observe("client-spun", 1001, {"thread": "network", "lasted_us": 5_000_000})
-    assert history.broken(BusyLoops) == ["NoBusyClient"] * bool(loops)
+    assert history.broken(BusyLoops) == ["NoBusyClient"] * loops
