@@ -61,7 +61,7 @@ class Retries(BaseChecker):
         own = [append for append in appends if not set(records).isdisjoint(append.records)]
         if not own:
             return
-        if own[0].base_offset == 0 and records[0] not in own[0].records:
+        if has_overtaken(own[0]) and records[0] not in own[0].records:
             self._report(write, own[0], f"the empty partition had taken {own[0].records[0]} before {records[0]}")
         elif records[-1] in own[-1].records and len(followers := _followers(own[-1], appends)) >= REMEMBERED_BATCHES:
             why = f"its producer had sent {len(followers)} more batches, so the leader had forgotten this one"
@@ -73,6 +73,11 @@ class Retries(BaseChecker):
             f"{seconds(write.answer.time_us)}. No retry could succeed after {seconds(append.time_us)}, because {why}"
         )
         self.report(RETRIED, message, write.answer, (write.asked.index, append.index), key=write.asked.key)
+
+
+def has_overtaken(append: ev.LogAppend) -> bool:
+    """Return whether a partition begins with a later batch. After a batch has expired, the next has sequence 0."""
+    return append.base_offset == 0 and append.producer is not None and append.producer[2] > 0
 
 
 def _followers(batch: ev.LogAppend, appends: list[ev.LogAppend]) -> list[ev.LogAppend]:

@@ -29,6 +29,10 @@ def test_an_empty_partition_takes_a_first_batch_first(record: str, expected: boo
     assert is_reported(0, [(record, 7, 0, int(record == "b"))]) == expected
 
 
+def test_a_batch_may_begin_a_new_epoch_after_the_one_before_it_has_expired() -> None:
+    assert not is_reported(0, [("b", 7, 1, 0)])
+
+
 def test_a_partition_with_records_may_take_a_later_batch_first() -> None:
     assert not is_reported(0, [("other", 8, 0, 0), ("b", 7, 0, 1)])
 
