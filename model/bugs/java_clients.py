@@ -184,6 +184,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a slow consumer loses its partitions before max.poll.interval.ms has passed",
         workaround="double max.poll.interval.ms",
         trigger="A poll of a member of the consumer protocol returns records without waiting. It concerns the loss of "
-        "partitions that follows that poll.",
+        "partitions that follows, once max.poll.interval.ms has passed since the last other poll.",
     ),
 )

@@ -70,8 +70,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=_merged(first="4.2", merged=("trunk",), note="The preview in 4.1 was not examined."),
         harm="a share consumer gets no record of one partition while others have a backlog",
         condition=Condition.SHARE_GROUPS,
-        trigger="A broker answers twenty fetches of a client in a row with records, but with none of one partition. It "
-        "concerns that partition during those fetches.",
+        trigger="A broker answers twenty fetches of a client in a row from a backlog, but with no record of one "
+        "partition. It concerns that partition during those fetches.",
     ),
     KnownBug(
         "KAFKA-21558",
@@ -88,7 +88,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         workaround="create a new share consumer",
         trigger="A partition's leader changes while a share consumer is cut off from the former one. It concerns that "
-        "group and partition until the cut ends.",
+        "group and partition until the cut ends, or the new leader serves that consumer.",
     ),
     KnownBug(
         "SHARE-INIT-AFTER-DELETION",
@@ -132,8 +132,8 @@ BUGS: tuple[KnownBug, ...] = (
         also=("FailureNamesItsCause", "NoLastingFailure"),
         releases=_merged(first="4.0", merged=("4.0", "4.1", "4.2", "4.3", "4.4", "trunk")),
         harm="a commit above max.message.bytes fails without saying why",
-        trigger="A commit gets UNKNOWN_SERVER_ERROR after the batches of __consumer_offsets have got a size limit. It "
-        "concerns that commit.",
+        trigger="A commit gets UNKNOWN_SERVER_ERROR after the batches of __consumer_offsets have got a size limit "
+        "that it can exceed. It concerns that commit.",
     ),
     KnownBug(
         "KAFKA-21807",

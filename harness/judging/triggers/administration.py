@@ -9,8 +9,8 @@ from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import index_of, topic_id_of
 
-#: Kafka's default of message.max.bytes. No commit of a workload is that large.
-_DEFAULT_BYTES = 1_048_588
+#: The header of a batch is smaller than this, and so is the record of an offset without its group and its topic.
+_OVERHEAD_BYTES = 100
 
 
 @finds("KAFKA-21807")
@@ -39,7 +39,7 @@ def _factors_of_other_partitions(history: History) -> Iterator[Sign]:
 def _commits_above_size_limit(history: History) -> Iterator[Sign]:
     for response in history.all(ev.GroupResponse):
         request = history.request_of(response, ev.GroupRequest) if response.error == "UNKNOWN_SERVER_ERROR" else None
-        if request and request.api in ("commit", "txn-commit") and _has_size_limit(history, response):
+        if request and request.api in ("commit", "txn-commit") and _may_be_too_large(history, request):
             yield Sign(response, "KAFKA-21583", response.key, events=only(response))
             ends = (
                 end for end in history.later(response.index, ev.CommitOffsets, key=response.key) if end.type != INVOKE
@@ -48,8 +48,8 @@ def _commits_above_size_limit(history: History) -> Iterator[Sign]:
                 yield Sign(response, "KAFKA-21583", response.key, events=only(end))
 
 
-def _has_size_limit(history: History, response: ev.GroupResponse) -> bool:
-    settings = (record.fields for record in history.records("ConfigRecord") if record.event < response)
+def _may_be_too_large(history: History, commit: ev.GroupRequest) -> bool:
+    settings = (record.fields for record in history.records("ConfigRecord") if record.event < commit)
     limits = [history.header.properties.get("message.max.bytes")]
     limits += (
         fields["value"]
@@ -57,4 +57,5 @@ def _has_size_limit(history: History, response: ev.GroupResponse) -> bool:
         if fields["name"] == "message.max.bytes"
         or (fields["resource_name"], fields["name"]) == (OFFSETS_TOPIC, "max.message.bytes")
     )
-    return any(limit is not None and int(limit) < _DEFAULT_BYTES for limit in limits)
+    size = _OVERHEAD_BYTES + sum(_OVERHEAD_BYTES + len(f"{commit.key}{key}".encode()) for key in commit.offsets or ())
+    return any(limit is not None and int(limit) < size for limit in limits)

@@ -13,6 +13,8 @@ from fencepost.histories.partition_names import topic_of
 _NETWORK_THREAD = "consumer_background_thread"
 #: A poll that lasts longer has asked the consumer's network thread for more records.
 _AT_ONCE_US = 20_000
+#: Java's default of max.poll.interval.ms.
+_POLL_INTERVAL_MS = 300_000
 #: The request that a busy loop waits for can be answered this long after the loop has begun.
 _ANSWERED_US = 1_000_000
 
@@ -168,8 +170,8 @@ def _descriptions_of_last_generations(history: History) -> Iterator[Sign]:
         requests = history.later(assigned.index, ev.GroupRequest, key=described.key)
         shares = described.members.items()
         is_former = all({*share} <= {*assigned.assignment.get(member, share)} for member, share in shares)
-        if is_former and any(sent.api == "join" and sent.index < described.index for sent in requests):
-            yield Sign(described, "KAFKA-21648", described.key, until_us=described.time_us, events=only(described))
+        for join in (sent for sent in requests if is_former and sent.api == "join" and sent < described):
+            yield Sign(described, "KAFKA-21648", described.key, until_us=described.time_us, events=only(join))
 
 
 @finds("KAFKA-21808")
@@ -179,9 +181,21 @@ def _losses_after_buffered_records(history: History) -> Iterator[Sign]:
         leave = next((sent for sent in requests if sent.member == loss.member and sent.is_leave), None)
         if leave is None or leave.api != "consumer-heartbeat":
             continue
-        polls = history.earlier(leave.index, ev.Poll)
-        if (poll := next((poll for poll in polls if poll.consumer == loss.consumer), None)) is None:
+        polls = [poll for poll in history.earlier(leave.index, ev.Poll) if poll.consumer == loss.consumer]
+        if not polls or not _found_buffered_records(history, polls[0]):
             continue
-        began = next(began for began in polls if (began.type, began.process) == (INVOKE, poll.process))
-        if any(poll.records.values()) and poll.time_us - began.time_us < _AT_ONCE_US:
+        # Each other poll has reset the timer.
+        reset_us = next((_began_us(history, poll) for poll in polls if not _found_buffered_records(history, poll)), 0)
+        settings = {**history.header.properties, **history.header.consumer_properties}
+        interval_us = 1_000 * float(settings.get("max.poll.interval.ms", _POLL_INTERVAL_MS))
+        if leave.time_us - reset_us >= interval_us - _AT_ONCE_US:
             yield Sign(loss, "KAFKA-21808", loss.key, until_us=loss.time_us, events=only(loss))
+
+
+def _began_us(history: History, poll: ev.Poll) -> int:
+    earlier = history.earlier(poll.index, ev.Poll)
+    return next(began.time_us for began in earlier if (began.type, began.process) == (INVOKE, poll.process))
+
+
+def _found_buffered_records(history: History, poll: ev.Poll) -> bool:
+    return any(poll.records.values()) and poll.time_us - _began_us(history, poll) < _AT_ONCE_US

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.kafka.specification.retries import REMEMBERED_BATCHES
+from fencepost.checkers.kafka.specification.retries import REMEMBERED_BATCHES, has_overtaken
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
 from fencepost.checkers.suite.damage import DamageKind
 from fencepost.harness.judging.triggers.history import (
@@ -275,7 +275,7 @@ def _resent_batches(history: History) -> Iterator[Sign]:
 def _overtaken_first_batches(history: History) -> Iterator[Sign]:
     for write in (write for write in history.all(ev.Produce) if write.error == TIMED_OUT):
         for append in history.earlier(write.index, ev.LogAppend, key=write.key):
-            if (append.role, append.base_offset) == ("leader", 0) and append.records[0] in write.records[1:]:
+            if append.role == "leader" and has_overtaken(append) and append.records[0] in write.records[1:]:
                 yield Sign(append, "KAFKA-15591", write.key, events=only(write))
 
 

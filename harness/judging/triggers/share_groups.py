@@ -1,6 +1,6 @@
 """Finds the triggers of the flaws of share groups that whole Kafka shows."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise
 from operator import attrgetter
 
@@ -13,9 +13,10 @@ from fencepost.harness.judging.triggers.history import (
     Sign,
     finds,
     only,
+    time_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INFO, OK
+from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INITIAL_SHARE_STATE, SHARE_TOPIC, escaped, share_partition_key
 from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
@@ -90,8 +91,18 @@ def _fetches_without_rotation(history: History) -> Iterator[Sign]:
             served = [-1, *(place for place, fetch in enumerate(fetches) if fetch.key == key), len(fetches)]
             for others in (fetches[before + 1 : after] for before, after in pairwise(served)):
                 leader = history.last(others[-1].index, ev.LeaderStart, key=key) if others else None
-                if len(others) >= _STARVING_FETCHES and leader and leader.node == broker:
+                if len(others) >= _STARVING_FETCHES and leader and leader.node == broker and _are_full(history, others):
                     yield Sign(others[0], "KAFKA-21344", key, until_us=others[-1].time_us + HANDLING_US, group=group)
+
+
+def _are_full(history: History, fetches: Sequence[ev.ShareFetched]) -> bool:
+    """Whether most fetches have left records behind. One with room to spare reads each partition, in any order."""
+    appends = ((fetch, history.last(fetch.index, ev.LogAppend, node=fetch.node, key=fetch.key)) for fetch in fetches)
+    full = sum(
+        append is not None and fetch.ranges[-1][1] + 1 < append.base_offset + len(append.records)
+        for fetch, append in appends
+    )
+    return 2 * full > len(fetches)
 
 
 @finds("KAFKA-21558")
@@ -104,10 +115,12 @@ def _unreachable_former_leaders(history: History) -> Iterator[Sign]:
         for former, start in pairwise(history.all(ev.LeaderStart, key=key)):
             if former.node != broker or start.node == broker:
                 continue
+            fetches = history.later(start.index, ev.ShareFetched, node=start.node, key=key)
+            moved = next((fetch for fetch in fetches if (fetch.group, fetch.client) == (group, client)), None)
             for cut in cuts:
                 end_us = NEVER if cut.remains else cut.time_us + cut.duration_us
                 if cut < start and start.time_us < end_us and {client, broker} in map(set, cut.links or ()):
-                    yield Sign(start, "KAFKA-21558", key, until_us=end_us, group=group)
+                    yield Sign(start, "KAFKA-21558", key, until_us=min(end_us, time_of(moved)), group=group)
 
 
 @finds("SHARE-INIT-AFTER-DELETION")
@@ -135,11 +148,18 @@ def _initialisations_after_progress(history: History) -> Iterator[Sign]:
 def _with_progress(history: History, append: ev.LogAppend) -> Iterator[tuple[str, str]]:
     """Yield each group and partition with a confirmed accept or reject since its last reset."""
     confirmed: dict[tuple[str, str], None] = {}
+    # By process, the group of an open reset. A reset writes its state before it is answered.
+    resetting: dict[int, str] = {}
     for event in history.events[: append.index]:
         if isinstance(event, ev.ShareAcknowledge) and event.type == OK:
             for key, answers in event.offsets.items():
                 if key not in event.errors and any(how in (ev.ACCEPT, ev.REJECT) for _, how in answers):
                     confirmed[event.key, key] = None
-        elif isinstance(event, ev.AlterShareOffsets | ev.DeleteGroup) and event.type in (OK, INFO):
-            confirmed = {(group, key): None for group, key in confirmed if group != event.key}
-    return ((group, name) for group, key in confirmed for name in list(history.metadata.updates) if key_of(name) == key)
+        elif isinstance(event, ev.AlterShareOffsets | ev.DeleteGroup):
+            resetting.pop(event.process, None)
+            if event.type == INVOKE:
+                resetting[event.process] = event.key
+            elif event.type in (OK, INFO):
+                confirmed = {(group, key): None for group, key in confirmed if group != event.key}
+    kept = [(group, key) for group, key in confirmed if group not in resetting.values()]
+    return ((group, name) for group, key in kept for name in list(history.metadata.updates) if key_of(name) == key)

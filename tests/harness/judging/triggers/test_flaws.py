@@ -47,8 +47,12 @@ BEYOND_TRIGGER = {
 }
 
 
-def written(flaw: str) -> Callable[[Callable[[bool], Failure]], None]:
-    return lambda build: WRITTEN.update({flaw: build})
+def written[Build: Callable[..., Failure]](flaw: str) -> Callable[[Build], Build]:
+    def register(build: Build) -> Build:
+        WRITTEN[flaw] = build
+        return build
+
+    return register
 
 
 @written("GAP-AFTER-ROLL")
@@ -121,9 +125,9 @@ def _share_poll(cluster: Cluster, **records: Any) -> Event:
     return cluster.client("ok", "share-poll", "g", {"consumer": "c", "topics": ["t"], "records": records})
 
 
-def _share_fetch(cluster: Cluster, key: str) -> None:
+def _share_fetch(cluster: Cluster, key: str, broker: int = 1) -> None:
     fetch = {"group": "g", "state_log": "s-0", "client": 1001, "asked": 0, "ranges": [[0, 0, 1]]}
-    cluster.observe("share-fetched", 1, fetch, key)
+    cluster.observe("share-fetched", broker, fetch, key)
 
 
 @written("KAFKA-20910")
@@ -150,13 +154,31 @@ def _initialisation_after_acknowledgement(has_trigger: bool) -> Failure:
     return cluster, at(_share_poll(cluster), "ShareAcknowledgementKept", "t-0")
 
 
+@pytest.mark.parametrize("has_failed", [True, False])
+def test_the_state_that_a_reset_writes_is_no_late_initialisation(has_failed: bool) -> None:
+    cluster, reset = Cluster(), {"topic": "t", "offset": 0}
+    cluster.client("ok", "share-acknowledge", "g", {"consumer": "c", "offsets": {"t-0": [[0, "accept"]]}})
+    cluster.client("invoke", "alter-share-offsets", "g", reset)
+    if has_failed:
+        cluster.client("fail", "alter-share-offsets", "g", reset, 0, "NON_EMPTY_GROUP")
+    state = {"topic_id": "s", "role": "leader", "base_offset": 2, "records": ["g:id:0=#1 initial"]}
+    cluster.observe("log-append", 1, state, "__share_group_state-0")
+    assert is_accepted(cluster, at(_share_poll(cluster), "ShareAcknowledgementKept", "t-0")) == has_failed
+
+
 @written("KAFKA-21344")
-def _same_partition_first(has_trigger: bool) -> Failure:
+def _same_partition_first(has_trigger: bool, records: str = "ab") -> Failure:
     cluster = Cluster()
     cluster.of_replica("leader-start", 1 if has_trigger else 2)
+    append = {"topic_id": "id", "role": "leader", "base_offset": 0, "records": list(records)}
+    cluster.observe("log-append", 1, append, "t-1", leader_epoch=0)
     for _ in range(20):
         _share_fetch(cluster, "t-1")
     return cluster, at(_share_poll(cluster), "ShareMemberIsServed", "t-0")
+
+
+def test_fetches_that_leave_no_backlog_do_not_starve_a_partition() -> None:
+    assert not is_accepted(*_same_partition_first(True, records="a"))
 
 
 @written("KAFKA-21558")
@@ -167,6 +189,13 @@ def _former_leader_behind_cut(has_trigger: bool) -> Failure:
     cluster.fault("link", {"nodes": [1001], "links": [[1001, 1 if has_trigger else 3]], "duration_us": END_US})
     cluster.of_replica("leader-start", 2, 1)
     return cluster, at(_share_poll(cluster), "ShareMemberIsServed", "t-0")
+
+
+def test_a_former_leader_explains_no_wait_after_a_fetch_from_the_new_one() -> None:
+    cluster, _ = _former_leader_behind_cut(True)
+    _share_fetch(cluster, "t-0", broker=2)
+    cluster.now_us += 1_000_000
+    assert not is_accepted(cluster, at(_share_poll(cluster), "ShareMemberIsServed", "t-0"))
 
 
 @written("SHARE-INIT-AFTER-DELETION")
@@ -186,13 +215,17 @@ def _factor_of_another_partition(has_trigger: bool) -> Failure:
 
 
 @written("KAFKA-21583")
-def _commit_above_limit(has_trigger: bool) -> Failure:
+def _commit_above_limit(has_trigger: bool, limit_bytes: int = 100) -> Failure:
     cluster, topic = Cluster(), "__consumer_offsets" if has_trigger else "t"
-    limit = {"resource_type": "topic", "resource_name": topic, "name": "max.message.bytes", "value": "200"}
+    limit = {"resource_type": "topic", "resource_name": topic, "name": "max.message.bytes", "value": str(limit_bytes)}
     cluster.commit(("TopicRecord", {"name": "__consumer_offsets", "topic_id": "offsets"}), ("ConfigRecord", limit))
-    cluster.observe("group-request", 1, {"api": "commit", "request": 1}, "g")
+    cluster.observe("group-request", 1, {"api": "commit", "request": 1, "offsets": {"t-0": 1}}, "g")
     response = cluster.observe("group-response", 1, {"request": 1}, "g", error="UNKNOWN_SERVER_ERROR")
     return cluster, at(response, "FailureNamesItsCause", "g")
+
+
+def test_a_size_limit_does_not_explain_the_error_of_a_smaller_commit() -> None:
+    assert not is_accepted(*_commit_above_limit(True, limit_bytes=20_000))
 
 
 @written("KAFKA-21807")
@@ -216,8 +249,8 @@ def _sync_during_load(has_trigger: bool) -> Failure:
 @written("KAFKA-15591")
 def _overtaken_first_batch(has_trigger: bool) -> Failure:
     cluster = Cluster()
-    append = {"base_offset": 0, "records": ["b" if has_trigger else "a"], "role": "leader", "topic_id": "t"}
-    cluster.observe("log-append", 1, append, "t-0", leader_epoch=0)
+    append = {"base_offset": 0, "records": ["b"], "role": "leader", "producer": [7, 0, int(has_trigger)]}
+    cluster.observe("log-append", 1, append | {"topic_id": "t"}, "t-0", leader_epoch=0)
     write = cluster.client("info", "produce", "t-0", {"records": ["a", "b"], "acks": -1}, 0, "TIMED_OUT")
     return cluster, at(write, "BatchCanBeRetried", "t-0")
 
@@ -400,19 +433,32 @@ def _assigned_without_topics(has_trigger: bool) -> Failure:
 def _described_in_rebalance(has_trigger: bool) -> Failure:
     cluster = Cluster()
     cluster.observe("group-assignment", 1, {"assignment": {"m": ["t-0" if has_trigger else "t-1"]}}, "g")
-    cluster.observe("group-request", 1, {"api": "join", "member": "m", "instance": None}, "g")
+    join = cluster.observe("group-request", 1, {"api": "join", "member": "m", "instance": None}, "g")
     described = cluster.client("ok", "describe-group", "g", {"members": {"m": ["t-0"]}})
-    return cluster, at(described, "GroupResponseIsTrue", "g")
+    return cluster, replace(at(described, "GroupResponseIsTrue", "g"), events=(join.index, described.index))
+
+
+def test_a_rebalance_does_not_explain_a_description_that_is_wrong_whatever_the_join() -> None:
+    cluster, violation = _described_in_rebalance(True)
+    assert not is_accepted(cluster, replace(violation, events=violation.events[1:]))
 
 
 @written("KAFKA-21808")
-def _left_after_buffered_records(has_trigger: bool) -> Failure:
+def _left_after_buffered_records(has_trigger: bool, after_s: int = 200) -> Failure:
     cluster = Cluster()
+    cluster.client("invoke", "poll", None, {"group": "g"})
+    cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {}})
+    cluster.now_us += 100_000_000
     cluster.client("invoke", "poll", None, {"group": "g"})
     cluster.now_us += 0 if has_trigger else 100_000
     cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {"t-0": [[0, "a"]]}})
+    cluster.now_us += after_s * 1_000_000
     _heartbeat(cluster, generation=-1)
     return cluster, at(_callback(cluster, "lost"), "PollingMemberStays", "g")
+
+
+def test_buffered_records_do_not_explain_a_leave_within_the_interval_of_the_poll_before() -> None:
+    assert not is_accepted(*_left_after_buffered_records(True, after_s=190))
 
 
 @written("JOIN-WITHOUT-TOPICS")
