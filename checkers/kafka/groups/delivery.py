@@ -331,7 +331,7 @@ class Delivery(ConsumerChecker):
 
     def _check_repeated(self, group: str, key: str, partition: _Partition) -> None:
         for offset, last, since, revocation, poll, cause in partition.repetitions:
-            if (reason := self._moved.why_repeated(group, key, since, poll.index)) is not None:
+            if (reason := self._moved.why_repeated(group, key, offset, since, poll.index)) is not None:
                 self.withdraw(HAND_OVER, reason)
                 continue
             message = (

@@ -25,12 +25,14 @@ class _Move(NamedTuple):
     """A change of a group's committed offset from outside the group, which took effect between two events.
 
     skips_from, skips_to: the group need not have read the records in this range.
+    repeats_from: the group may read the records from this offset on again.
     """
 
     since: int
     until: int
     skips_from: int = 0
     skips_to: int = 0
+    repeats_from: int = 0
     reason: Reason = NOT_OBSERVED
 
 
@@ -70,7 +72,8 @@ class MovedOffsets:
 
     def note_seek(self, seek: ev.ConsumerSought) -> None:
         """Note that a member has moved its position, which its next commit makes the group's offset."""
-        self._moves[seek.key, seek.partition].append(_Move(seek.index, seek.index, seek.former, seek.offset))
+        move = _Move(seek.index, seek.index, seek.former, seek.offset, repeats_from=seek.offset)
+        self._moves[seek.key, seek.partition].append(move)
 
     def finish(self) -> None:
         """Take the writes that are still open as indeterminate."""
@@ -100,11 +103,12 @@ class MovedOffsets:
     def _before(self, group: str, key: str, until: int) -> list[_Move]:
         return [move for move in (*self._moves[group, key], *self._moves[group, None]) if move.since < until]
 
-    def why_repeated(self, group: str, key: str, since: int, until: int) -> Reason | None:
-        """Return why the committed offset may have changed between the events with these indexes."""
+    def why_repeated(self, group: str, key: str, offset: int, since: int, until: int) -> Reason | None:
+        """Return why the committed offset may have gone back to this one between the events with these indexes."""
         if self._state.may_be_deleted(topic_of(key), since, until):
             return DELETED_TOPIC
-        return next((move.reason for move in self._before(group, key, until) if move.until > since), None)
+        moves = self._before(group, key, until)
+        return next((move.reason for move in moves if move.until > since and move.repeats_from <= offset), None)
 
     def why_skipped(self, group: str, key: str, offset: int, until: int) -> Reason | None:
         """Return why the group may have passed this offset before that event, although no poll returned it."""

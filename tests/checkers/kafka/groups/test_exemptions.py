@@ -133,6 +133,19 @@ def test_a_hand_over_is_checked_unless_its_offset_may_be_deleted(steps, is_check
     assert rules(history) == ["CleanHandOver"] * is_checked
 
 
+@pytest.mark.parametrize(("where", "offset", "is_checked"), [("beginning", 0, False), ("end", 5, True)])
+def test_a_seek_explains_no_repetition_below_its_offset(where, offset, is_checked):
+    history = WrittenHistory(reports_rebalances=True)
+    rebalances(history, "a", "assigned")
+    polls(history, "a")
+    seek = {"consumer": "a", "member": "a", "partition": KEY, "where": where, "former": 2, "offset": offset}
+    history.observe("consumer-sought", 1001, seek, "g")
+    rebalances(history, "a", "revoked", committed=True)
+    rebalances(history, "b", "assigned")
+    polls(history, "b")
+    assert rules(history) == ["CleanHandOver"] * is_checked
+
+
 def handed_over() -> WrittenHistory:
     history = WrittenHistory(reports_rebalances=True)
     rebalances(history, "a", "assigned")
