@@ -31,6 +31,24 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
+        "SWALLOWED-DENIAL",
+        "kraft",
+        "A Java consumer whose heartbeat is denied stops for good, and reports that in its next call. If that call is "
+        "`unsubscribe`, it drops the error. After a new subscription its polls return nothing, and it never joins.",
+        "AsyncKafkaConsumer.unsubscribe; no fix was found in Kafka's history",
+        (),
+        (),
+        also=("GroupEventuallyConverges", "NoLastingFailure"),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", product=Product.CLIENT),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="after a passing denial, a consumer silently gets no records",
+        stake=Stake.SERVICE,
+        workaround="create a new consumer instead of subscribing again",
+        trigger="A consumer unsubscribes after its heartbeat has got GROUP_AUTHORIZATION_FAILED, and sends no further "
+        "one. It concerns only that consumer's polls, and its absence from its group.",
+        found_by=Origin.CAMPAIGN,
+    ),
+    KnownBug(
         "PATTERN-KEEPS-TOPICS",
         "kraft",
         "A Java consumer that changes its `Pattern` returns records of topics that no longer match. The fix of "

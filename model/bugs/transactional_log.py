@@ -138,6 +138,32 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="max.in.flight.requests.per.connection=1",
     ),
     KnownBug(
+        "KAFKA-21410",
+        "any",
+        "A cleaning that resumes behind an aborted transaction takes that producer's later records for aborted. It "
+        "ignores a committed tombstone, keeps the older value, and later removes the tombstone.",
+        "PR apache/kafka#24072; LocalLog.collectAbortedTransactions",
+        (),
+        (),
+        also=("LastValueOfKeyRead",),
+        releases=Affected(
+            first="3.9",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            merged=("trunk",),
+            is_reported=True,
+            note="Releases before 3.9 were not examined.",
+        ),
+        condition=Condition.TRANSACTIONS,
+        circumstances="a cleaner's offset map that gets full within a segment",
+        harm="a deleted key of a compacted topic returns",
+        workaround="raise log.cleaner.dedupe.buffer.size",
+        stake=Stake.RECORDS,
+        trigger="A replica removes a transaction's tombstone, although it still has an older value of that key, and "
+        "the producer had aborted an earlier transaction in that partition. It concerns the reads of that key.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
         "KAFKA-18905",
         "any",
         "A producer sends five more batches to a new leader while the old one has not answered a batch. The new leader "

@@ -206,10 +206,12 @@ class ClientGuarantees(Guarantees):
     def _note_unexplained(self, key: str, records: Sequence[str]) -> None:
         """Record a gap for acknowledged records that a final read lacks without a reason.
 
-        Damage can explain the gap only if a new leader has lacked each of the records, which another rule reports.
+        Damage can explain the gap only if a new leader has lacked each of the records, or the log's start has passed
+        it. Other rules report both.
         """
+        start = max((read.log_start_offset or 0 for _, read in self._operations.finals if read.key == key), default=0)
         places = (self.state.ledger.written(key, record) for record in records)
-        is_traced = all(any(log.loss_of(entry) for log, entry in written) for written in places)
+        is_traced = all(any(log.loss_of(entry) or entry.offset < start for log, entry in written) for written in places)
         lacks = f"the final read of {key} lacks {count(len(records), 'acknowledged record')}, and nothing explains that"
         self.gap(lacks, GapKind.UNSETTLED, about=[key] if is_traced else ())
 

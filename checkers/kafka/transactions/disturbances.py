@@ -36,6 +36,7 @@ _TAKES_ID = ("init", "fence", "timeout", "expired")
 #: INVALID_TXN_STATE, and so does a coordinator while it still writes the markers of its abort.
 _OF_NEWER_EPOCH = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_ABORTABLE", "INVALID_TXN_STATE")
 #: These errors are fatal only if the producer's next abort finds that it has lost the transactional id.
+_UNKNOWN_ID = "INVALID_PRODUCER_ID_MAPPING"
 _OF_SEQUENCES = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID")
 
 
@@ -52,7 +53,7 @@ def has_lost_id(shared: SharedState, transaction: ClientTransaction, granted: ev
     if completion.error in _OF_SEQUENCES and not completion.fatal:
         return False
     later = [state for state in shared.transaction_logs.states.get(transaction.id, ()) if state.event.index > since]
-    if completion.error == "INVALID_PRODUCER_ID_MAPPING":
+    if _UNKNOWN_ID in (completion.error, _unnamed_error(shared, transaction)):
         return any(state.why == "expired" or _has_new_producer_id(state) for state in later)
     if any(state.why in _TAKES_ID for state in later):
         is_own_error = completion.error in (*_OF_NEWER_EPOCH, *_OF_SEQUENCES) or completion.error in OWN_ERRORS
@@ -88,6 +89,17 @@ def refused_commit(shared: SharedState, transaction: ClientTransaction) -> ev.Tx
 
 def _has_new_producer_id(state: LoggedState) -> bool:
     return state.previous is not None and state.previous.producer_id != state.producer_id
+
+
+def _unnamed_error(shared: SharedState, transaction: ClientTransaction) -> str | None:
+    """Return the coordinator's last error if Java's producer has thrown a plain KafkaException.
+
+    The producer does that for an error of TxnOffsetCommit that it does not expect, such as that of an expired id.
+    """
+    completion = transaction.completion
+    response = shared.timeline.last(completion.index, ev.TxnResponse, key=transaction.id)
+    is_own = response is not None and transaction.invocation < response
+    return response.error if response and is_own and completion.error == "KafkaException" else None
 
 
 def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:

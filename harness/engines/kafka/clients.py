@@ -62,7 +62,7 @@ class VirtualClients:
         ending = ShareEnding(operations, cluster.setup.servers(), patience_us)
         self._share_rounds = ending.rounds(cluster.recorder.events)
         self._groups = SettlingGroups(cluster.recorder.events)
-        self._has_read = self._has_repeated_offsets = False
+        self._has_read = self._has_repeated_early = False
         self.have_ended = False
         #: When `stop` has killed the clients.
         self.stopped_us: int | None = None
@@ -169,7 +169,7 @@ class VirtualClients:
     def _await_reads(self) -> None:
         """Repeat the reads once if they began while a client was still writing."""
         if not self._are_idle:
-            self._repeat_reads_of_offsets()
+            self._repeat_early()
             self._clock.schedule(_CHECK_US, self._await_reads)
         elif self._has_read:
             self._end_share_groups()
@@ -177,14 +177,14 @@ class VirtualClients:
             self._has_read, earlier = True, self._reads
             self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
 
-    def _repeat_reads_of_offsets(self) -> None:
-        """Repeat these without waiting for the other reads, because that of an offline partition never ends."""
-        if self._has_repeated_offsets or not all(
+    def _repeat_early(self) -> None:
+        """Repeat the outdated reads as soon as all writes have ended. The read of an offline partition never ends."""
+        if self._has_repeated_early or not all(
             lane.is_idle for (_, kind), lane in self._lanes.items() if kind != _READS
         ):
             return
-        self._has_repeated_offsets = True
-        for read in outdated_reads((read for read in self._reads if read.group), self._cluster.recorder.events):
+        self._has_repeated_early = True
+        for read in outdated_reads(self._reads, self._cluster.recorder.events):
             self._lane(read.client, _MAIN).add([read])
 
     def _end_share_groups(self) -> None:

@@ -29,6 +29,11 @@ def _consumers_at(history: History, event: Event) -> Consumers:
     return consumers
 
 
+def _client_of(history: History, operation: ev.Poll | ev.Unsubscribe) -> int:
+    clients = history.header.clients
+    return clients[operation.process % len(clients)]
+
+
 def _state_of(history: History, consumer: str | None, event: Event) -> ev.ConsumerState | None:
     return next((state for state in history.earlier(event.index, ev.ConsumerState) if state.consumer == consumer), None)
 
@@ -45,6 +50,26 @@ def _targets_of_empty_members(history: History) -> Iterator[Sign]:
             later = history.later(change.index, ev.ConsumerGroupChanged, key=change.key)
             end = next((end for end in later if end.assignment_epoch != change.assignment_epoch), None)
             yield Sign(change, "JOIN-WITHOUT-TOPICS", change.key, DamageKind.GROUP, time_of(end))
+
+
+@finds("SWALLOWED-DENIAL")
+def _subscriptions_after_denials(history: History) -> Iterator[Sign]:
+    for denial in (told for told in history.all(ev.GroupResponse) if told.error == "GROUP_AUTHORIZATION_FAILED"):
+        heartbeat = history.request_of(denial, ev.GroupRequest)
+        if heartbeat is None or heartbeat.api != "consumer-heartbeat":
+            continue
+        if any(
+            sent.member == heartbeat.member for sent in history.later(denial.index, ev.GroupRequest, key=denial.key)
+        ):
+            continue
+        later = history.later(denial.index, ev.ConsumerState, key=denial.key)
+        states = [state for state in later if state.member == heartbeat.member]
+        if any(state.state == "left" for state in states):
+            until = index_of(next((state for state in states if state.state == "closed"), None))
+            polls = history.later(denial.index, ev.Poll)
+            own = [poll for poll in polls if poll.index < until and _client_of(history, poll) == states[0].node]
+            for event in (*states, *(poll for poll in own if poll.group == denial.key and poll.error)):
+                yield Sign(denial, "SWALLOWED-DENIAL", denial.key, events=only(event))
 
 
 @finds("PATTERN-KEEPS-TOPICS")
@@ -107,8 +132,7 @@ def _closes_that_remain(history: History) -> Iterator[Sign]:
     for close in (
         close for close in history.all(ev.Unsubscribe) if close.type != INVOKE and close.membership == "remain"
     ):
-        client = history.header.clients[close.process % len(history.header.clients)]
-        state = history.last(close.index, ev.ConsumerState, node=client, key=close.key)
+        state = history.last(close.index, ev.ConsumerState, node=_client_of(history, close), key=close.key)
         if state is None or state.protocol != "consumer":
             continue
         if not any(

@@ -23,6 +23,7 @@ from fencepost.harness.judging.triggers.history import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.record_keys import is_tombstone, record_key
 from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.protocol.errors import TIMED_OUT
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -277,6 +278,33 @@ def _overtaken_first_batches(history: History) -> Iterator[Sign]:
         for append in history.earlier(write.index, ev.LogAppend, key=write.key):
             if append.role == "leader" and has_overtaken(append) and append.records[0] in write.records[1:]:
                 yield Sign(append, "KAFKA-15591", write.key, events=only(write))
+
+
+@finds("KAFKA-21410")
+def _ignored_tombstones(history: History) -> Iterator[Sign]:
+    for append in (append for append in history.all(ev.LogAppend) if append.transactional and append.producer):
+        earlier = list(history.earlier(append.index, ev.LogAppend, node=append.node, key=append.key))
+        aborts = (other for other in earlier if other.marker and other.marker[0] == "ABORT")
+        if not any(_session_of(abort)[:2] == _session_of(append)[:2] for abort in aborts):
+            continue
+        for offset, tombstone in enumerate(append.records, append.base_offset):
+            if is_tombstone(tombstone) and _outlives(history, append, offset, _offsets_of_key(earlier, tombstone)):
+                commits = (txn for txn in history.all(ev.Txn) if txn.type == OK)
+                for commit in (txn for txn in commits if any(record == tombstone for _, record, _ in txn.sends)):
+                    yield Sign(append, "KAFKA-21410", append.key, events=only(commit))
+
+
+def _offsets_of_key(appends: list[ev.LogAppend], record: str) -> set[int]:
+    """Return the offsets of the records that have the same key as this one."""
+    placed = (entry for append in appends for entry in enumerate(append.records, append.base_offset))
+    return {offset for offset, other in placed if record_key(other) == record_key(record)}
+
+
+def _outlives(history: History, append: ev.LogAppend, removed_offset: int, older: set[int]) -> bool:
+    """Whether the append's replica has compacted one offset away, but not all of the older ones."""
+    compactions = history.all(ev.LogCompacted, node=append.node, key=append.key)
+    removed = {offset for compaction in compactions for offset in compaction.removed}
+    return removed_offset in removed and not older <= removed
 
 
 @finds("KAFKA-18905")

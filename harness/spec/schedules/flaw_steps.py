@@ -109,6 +109,11 @@ FLAW_STEPS = {
         ('"3400ms"', '"4400ms"'),
         (*_ONE_CONTROLLER, "--brokers", "2", "--broker-property", "log.cleaner.io.buffer.load.factor=0.000015"),
     ),
+    "KAFKA-21410": FlawSteps(
+        _KRAFT,
+        ('"end": "abort"', '"end": "commit"'),
+        (*_ONE_CONTROLLER, "--broker-property", "log.cleaner.io.buffer.load.factor=0.0001"),
+    ),
     "KAFKA-21468": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
     "KAFKA-17249": FlawSteps(_KRAFT, (r'.*"store-outage.*', ""), _ONE_CONTROLLER),
     "KAFKA-20609": FlawSteps(_KRAFT, ('"600s"', '"0s"'), _ONE_BROKER),
@@ -150,6 +155,7 @@ FLAW_STEPS = {
     "SHARE-LATE-INIT": FlawSteps(_KRAFT, ('(?<=session.timeout.ms": )"1500"', '"4500"'), _ONE_BROKER),
     "SHARE-STATE-RETENTION": FlawSteps(_KRAFT, ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
     "STALE-LEADER-ADDRESS": FlawSteps(_KRAFT, (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
+    "SWALLOWED-DENIAL": FlawSteps(_KRAFT, (r'.*"DENY".*', ""), _of_consumers()),
     "SYNC-AFTER-DOWNGRADE": FlawSteps(
         _KRAFT,
         ('"cooperative-sticky"', '"range,cooperative-sticky"'),

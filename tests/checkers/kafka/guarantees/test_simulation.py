@@ -302,11 +302,15 @@ def test_the_balance_counts_the_kept_records_with_weak_acks() -> None:
     assert (counts[Count.READ_BACK], counts[Count.WEAK_KEPT]) == (2, 1)
 
 
-@pytest.mark.parametrize("is_dropped_by_leader", [True, False])
-def test_a_missing_record_can_lie_within_damage_only_if_a_leader_began_without_it(is_dropped_by_leader: bool) -> None:
+@pytest.mark.parametrize(("is_dropped_by_leader", "start"), [(True, 0), (False, 0), (False, 1)])
+def test_a_missing_record_can_lie_within_damage_only_if_a_log_shows_its_removal(
+    is_dropped_by_leader: bool, start: int
+) -> None:
     history = Logs(target="kafka")
-    history.produces("a")
-    transaction = {"producer": "p", "sends": [[KEY, "b", 1]], "polls": [], "offsets": {}, "inputs": {}, "end": "commit"}
+    if not start:
+        history.produces("a")
+    sends = [[KEY, "b", 1 - start]]
+    transaction = {"producer": "p", "sends": sends, "polls": [], "offsets": {}, "inputs": {}, "end": "commit"}
     history.add(INVOKE, "txn", process=1, key="app", value=transaction)
     history.commits("b")
     history.completes("txn", "app", OK, {**transaction, "end_us": 0}, 1)
@@ -314,11 +318,11 @@ def test_a_missing_record_can_lie_within_damage_only_if_a_leader_began_without_i
         history.truncates(2, 1, 0)
         history.leads(2, 1, (1, 2, 3), 1)
     history.add(INVOKE, "final-read", process=2, key=KEY, value={})
-    history.completes("final-read", KEY, OK, {"records": [[0, "a"]], "log_start_offset": 0}, 2)
+    history.completes("final-read", KEY, OK, {"records": [[0, "a"]][start:], "log_start_offset": start}, 2)
     result = next(result for result in history.results() if result.checker == "client-guarantees")
     [gap] = [gap for claim in result.claims for gap in claim.gaps]
     assert "nothing explains that" in gap.message
-    assert (gap in result.gap_subjects) == is_dropped_by_leader
+    assert (gap in result.gap_subjects) == (is_dropped_by_leader or start > 0)
 
 
 @pytest.mark.parametrize(("offset", "contradictions"), [(1, 0), (0, 1)])

@@ -204,3 +204,22 @@ def test_a_worker_is_refused_its_instance_id_only_if_another_member_holds_it(hol
     history.client("fail", "txn", "app", txn | {"sends": [], "end": "abort", "poll_error": error}, error=error)
     result = result_of(history.header, history.recorder.events, TransactionTimeouts)
     assert [violation.rule for violation in result.violations] == broken
+
+
+@pytest.mark.parametrize(("why", "is_reported"), [("expired", False), ("markers", True)])
+def test_a_plain_exception_may_stand_for_the_error_of_an_expired_id(why: str, is_reported: bool) -> None:
+    history, producer = WrittenHistory(transactions=True, observations=["txn-state-written"]), {"producer": "p"}
+    for type_ in ("invoke", "ok"):
+        history.client(type_, "init-transactions", "app", producer)
+    state = {"state": "Dead", "why": why, "partitions": [], "partition": "t-0", "record_offset": 0, "timeout_us": 1}
+    history.observe(
+        "log-append", 11, {"base_offset": 0, "records": ["app=None"], "topic_id": "t"}, "t-0", leader_epoch=0
+    )
+    history.observe("txn-state-written", 11, state, "app", producer_id=7, producer_epoch=0, coordinator_epoch=0)
+    history.client("invoke", "txn", "app", producer)
+    history.observe("txn-response", 11, {"request": 1}, "app", error="INVALID_PRODUCER_ID_MAPPING")
+    failure = producer | {"sends": [], "end": "abort", "fatal": True}
+    history.client("fail", "txn", "app", failure, error="KafkaException")
+    result = result_of(history.header, history.recorder.events, TransactionTimeouts)
+    assert not result.crashed, result.notes
+    assert any("KafkaException" in violation.message for violation in result.violations) == is_reported

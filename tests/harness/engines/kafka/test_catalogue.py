@@ -195,6 +195,8 @@ HARMS: dict[str, str | Callable[[Report], bool]] = {
     "KAFKA-21606": "GroupEventuallyConverges",
     "KAFKA-21648": "GroupResponseIsTrue",
     "KAFKA-21808": "PollingMemberStays",
+    "SWALLOWED-DENIAL": "GroupEventuallyConverges",
+    "KAFKA-21410": "LastValueOfKeyRead",
     "PATTERN-KEEPS-TOPICS": "NoRecordAfterRevocation",
     "KAFKA-21684": "NoDoubleClientAssignment",
     "ERASED-CHECKPOINTS": "DeletedRecordsStayDeleted",

@@ -42,26 +42,6 @@ def test_a_file_shows_a_flaw_of_its_release(
     assert broken is None or broken in {violation["rule"] for violation in report["violations"]}
 
 
-@pytest.mark.parametrize(
-    ("name", "broken"),
-    [
-        ("returning-key", "LastValueOfKeyRead"),
-    ],
-)
-def test_a_file_shows_a_bug_that_kafka_has_fixed_since_its_release(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path, name: str, broken: str
-) -> None:
-    with providing("kafka"):
-        kafka_class_path(version="4.4.0")
-    monkeypatch.chdir(tmp_path)
-    schedule = Path(__file__).with_name("schedules") / f"{name}.json"
-    options = ("--json", "--schedule", schedule, "--kafka-version", "4.4.0", "--controllers", "1", "--seed", "1")
-    small_offset_map = ("--broker-property", "log.cleaner.io.buffer.load.factor=0.0001")
-    options += small_offset_map if name == "returning-key" else ()
-    report = json.loads(in_process(monkeypatch, capsys)("run", "--real-kafka", *options)[1])
-    assert broken in {violation["rule"] for violation in report["violations"]}, report["gaps"]
-
-
 def test_share_offsets_are_moved_and_deleted_and_groups_and_transactions_are_listed(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:

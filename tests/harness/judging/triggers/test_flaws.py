@@ -255,6 +255,19 @@ def _overtaken_first_batch(has_trigger: bool) -> Failure:
     return cluster, at(write, "BatchCanBeRetried", "t-0")
 
 
+@written("KAFKA-21410")
+def _ignored_tombstone(has_trigger: bool) -> Failure:
+    cluster, tombstone = Cluster(), "a=None:p0-2"
+    marker = {"producer": [7, 0, -1], "marker": ["ABORT" if has_trigger else "COMMIT", 0]}
+    batches = [("a=p0-1", {}), ("marker", marker), (tombstone, {"producer": [7, 1, 0], "transactional": True})]
+    for offset, (record, fields) in enumerate(batches):
+        append = {"base_offset": offset, "records": [record], "role": "leader", "topic_id": "t"}
+        cluster.observe("log-append", 1, append | fields, "t-0", leader_epoch=0)
+    commit = cluster.client("ok", "txn", "app", {"sends": [["t-0", tombstone, 2]], "end": "commit"})
+    cluster.observe("log-compacted", 1, {"end_offset": 3, "removed": [2], "topic_id": "t"}, "t-0")
+    return cluster, at(commit, "LastValueOfKeyRead", "t-0")
+
+
 @written("KAFKA-18905")
 def _forgotten_batch(has_trigger: bool) -> Failure:
     cluster = Cluster()
@@ -349,9 +362,9 @@ def _revoked_at_close(has_trigger: bool) -> Failure:
     return cluster, at(revoked, "LostIsNotRevoked", "g")
 
 
-def _state(cluster: Cluster, state: str, protocol: str = "consumer", **fields: Any) -> None:
+def _state(cluster: Cluster, state: str, protocol: str = "consumer", **fields: Any) -> Event:
     value = {"consumer": "c", "member": "m", "protocol": protocol, "topics": ["t"], "state": state}
-    cluster.observe("consumer-state", 1001, value | fields, "g")
+    return cluster.observe("consumer-state", 1001, value | fields, "g")
 
 
 def _callback(cluster: Cluster, how: str) -> Event:
@@ -469,6 +482,17 @@ def _joined_without_topics(has_trigger: bool) -> Failure:
     change |= {"members": members | {"b": {"topics": [] if has_trigger else ["u"], "target": []}}}
     changed = cluster.observe("consumer-group-changed", 1, change, "g", group_epoch=4, assignment_epoch=4)
     return cluster, at(changed, "GroupEventuallyConverges", "g")
+
+
+@written("SWALLOWED-DENIAL")
+def _unsubscribed_after_denial(has_trigger: bool) -> Failure:
+    cluster, error = Cluster(), "GROUP_AUTHORIZATION_FAILED" if has_trigger else "NOT_COORDINATOR"
+    cluster.observe(
+        "group-request", 1, {"api": "consumer-heartbeat", "member": "m", "instance": None, "request": 1}, "g"
+    )
+    cluster.observe("group-response", 1, {"request": 1}, "g", error=error)
+    _state(cluster, "left")
+    return cluster, at(_state(cluster, "subscribed"), "GroupEventuallyConverges", "g")
 
 
 @written("PATTERN-KEEPS-TOPICS")
