@@ -35,8 +35,8 @@ _TAKES_ID = ("init", "fence", "timeout", "expired")
 #: The errors that a producer can get once its id has a newer epoch (KIP-98, KIP-890). A partition gives
 #: INVALID_TXN_STATE, and so does a coordinator while it still writes the markers of its abort.
 _OF_NEWER_EPOCH = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_ABORTABLE", "INVALID_TXN_STATE")
-#: These errors are fatal only if the producer's next abort finds that it has lost the transactional id.
 _UNKNOWN_ID = "INVALID_PRODUCER_ID_MAPPING"
+#: These errors are fatal only if the producer's next abort finds that it has lost the transactional id.
 _OF_SEQUENCES = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID")
 
 
