@@ -25,7 +25,7 @@ _SAME_NAME = (
     *("Vote", "FetchSnapshot", "BrokerRegistration", "BrokerHeartbeat", "AlterPartition", "AllocateProducerIds"),
     *("LeaderAndIsr", "UpdateMetadata", "StopReplica", "ControlledShutdown", "Metadata"),
     *("Produce", "Fetch", "ListOffsets", "InitProducerId", "FindCoordinator", "JoinGroup", "SyncGroup"),
-    *("OffsetCommit", "OffsetFetch", "ConsumerGroupHeartbeat"),
+    *("OffsetCommit", "OffsetFetch", "ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "ShareFetch"),
     *("AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn", "AddPartitionsToTxn", "WriteTxnMarkers"),
 )
 _OF_ADMINISTRATORS = (
@@ -51,6 +51,11 @@ MESSAGES_OF: Mapping[str, tuple[str, str]] = {
     "Envelope": ("EnvelopeRequest", "AdminResponse"),
     "Heartbeat": ("GroupHeartbeatRequest", "GroupResponse"),
     "LeaveGroup": ("LeaveGroupRequest", "GroupResponse"),
+    "ShareAcknowledge": ("ShareAcknowledgeRequest", "ShareFetchResponse"),
+    **{
+        f"{action}ShareGroupState": (f"{action}ShareStateRequest", "ShareStateResponse")
+        for action in ("Initialize", "Read", "Write")
+    },
 }
 #: Kafka has one Fetch API, where the model tells the quorum's and the followers' from the consumers'.
 RAFT_FETCH, FOLLOWER_FETCH = request_and_response("RaftFetch"), request_and_response("FollowerFetch")

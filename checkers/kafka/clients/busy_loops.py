@@ -11,9 +11,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import seconds
 
-BUSY = Rule(
-    "NoBusyClient", "A client that waits does not spin in a busy loop.", "manual", assumes=(), layer=Layer.CLIENTS
-)
+BUSY = Rule("NoBusyClient", "A client that waits does not spin in a busy loop.", "manual", layer=Layer.CLIENTS)
 
 
 class BusyLoops(BaseChecker):

@@ -42,7 +42,6 @@ AFTER_UNSUBSCRIBE = Rule(
     "NoCallbackAfterUnsubscribe",
     "Once a consumer has unsubscribed, its listener is told of no partition.",
     "manual",
-    assumes=(),
     layer=Layer.CLIENTS,
 )
 STAYS = Rule(

@@ -212,7 +212,7 @@ def _of_kinds(draw: st.DrawFn, timing: FaultTiming, topics: Sequence[str], kinds
     """Every fault uses the same few draws, because Hypothesis shrinks by deleting only short runs of draws."""
     mode = timing.side
     chosen = _kinds(kinds, "migration" if timing.is_migration else mode)
-    kind, fields, point, hit = draw(st.sampled_from(_variants(mode, chosen, _points(mode))))
+    kind, fields, point, hit = draw(st.sampled_from(_variants(mode, chosen, _points(mode), _sent(mode))))
     target = draw(_targets(mode, _on_topics(timing, topics).partitions))
     length_us = draw(st.sampled_from(_lengths_us(timing)))
     if KINDS[kind].has_target:
@@ -228,7 +228,7 @@ def mild_faults(at_us: int, spec: RunSpec, topics: Sequence[str], kinds: Sequenc
     yield from (later(replace(line.fault, up_to=None, every_us=None, repeats=None), at_us) for line in lines)
     if lines and not kinds:
         return
-    variants = _variants(mode, _kinds(kinds, mode), _points(mode))
+    variants = _variants(mode, _kinds(kinds, mode), _points(mode), _sent(mode))
     roles = (
         {"role": "leader", "partition": f"{topics[0]}-0"},
         {"role": "active-controller"},
@@ -280,7 +280,7 @@ def selection_of(kinds: Sequence[str]) -> str:
 
 
 @cache
-def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...]) -> list[_Variant]:
+def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...], sent: tuple[str, ...]) -> list[_Variant]:
     """List the faults to sample from, without times, the simplest first. A repeated entry is more likely."""
     fields = {kind: _own_fields(kind, mode) for kind in KINDS}
     longest = max(map(len, fields.values()))
@@ -291,9 +291,7 @@ def _variants(mode: Mode, kinds: tuple[str, ...], points: tuple[str, ...]) -> li
     ]
     at_points = [variant for kind in timed_kinds if not KINDS[kind].needs for variant in _at_points(kind, points)]
     at_messages = [
-        _Variant(kind, {"target": {"role": "here"}}, SENT + message)
-        for message in MESSAGES[mode]
-        for kind in filter(_needs_message, kinds)
+        _Variant(kind, {"target": {"role": "here"}}, point) for point in sent for kind in filter(_needs_message, kinds)
     ]
     repetitions = 1 + 3 * len(at_points) // max(1, len(timed))  # so that three faults in four have no failpoint
     return (timed + at_messages[: longest * (len(kinds) - len(timed_kinds))]) * repetitions + at_points + at_messages
@@ -321,7 +319,14 @@ def _own_fields(kind: str, mode: Mode) -> list[dict[str, Any]]:
 
 
 def _points(mode: Mode) -> tuple[str, ...]:
-    points = (*PARTITION_POINTS, *(ZK_QUORUM_POINTS if mode == "zk" else QUORUM_POINTS))
+    return _reported((*PARTITION_POINTS, *(ZK_QUORUM_POINTS if mode == "zk" else QUORUM_POINTS)))
+
+
+def _sent(mode: Mode) -> tuple[str, ...]:
+    return _reported(tuple(SENT + message for message in MESSAGES[mode]))
+
+
+def _reported(points: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(filter(has_counterpart, points)) if _is_for_whole_kafka() else points
 
 
