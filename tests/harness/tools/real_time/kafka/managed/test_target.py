@@ -88,9 +88,8 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     assert verdicts == {
         **dict.fromkeys(verdicts, "valid"),
         "client-guarantees": "invalid",
-        "described-owners": "not-applicable",
-        "impossible-recovery": "not-applicable",
-        "kept-logs": "not-applicable",
+        **dict.fromkeys(("described-owners", "impossible-recovery", "kept-logs"), "not-applicable"),
+        **dict.fromkeys(("busy-loops", "java-members"), "not-applicable"),
     }
     assert {"raft-elections", "told-leaders", "stale-requests", "client-metadata", "services"} < set(verdicts)
 
