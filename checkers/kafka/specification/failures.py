@@ -272,7 +272,7 @@ class Failures(BaseChecker):
                 # A client may get one error from each broker because its metadata is stale. It may get more while it
                 # asks a silent broker for new metadata, and `_too_long` limits that time.
                 stale_errors += 0 if is_silent else 1
-                is_of_stale_client = error in _OF_STALE_CLIENTS or self._has_asked_cached_leader(attempt)
+                is_of_stale_client = error in _OF_STALE_CLIENTS or self._has_had_no_retry(attempt)
                 may_be_stale = is_of_stale_client and stale_errors <= len(self.header.brokers)
                 is_changed = may_be_stale and overlapping(Span(last_success_us, attempt.began.time_us), disturbed)
                 self.compared(LASTING)
@@ -280,9 +280,10 @@ class Failures(BaseChecker):
                 if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
                     yield attempt.span, [attempt]
 
-    def _has_asked_cached_leader(self, attempt: _Attempt) -> bool:
-        """Whether Java's Admin has given up at once. Without retries, it reports a former leader as a timeout."""
-        is_of_admin = self.header.virtual_time and isinstance(attempt.began, ev.DeleteRecords | ev.ListOffsets)
+    def _has_had_no_retry(self, attempt: _Attempt) -> bool:
+        """Whether Java's Admin has given up at once. Without retries, it reports stale metadata as a timeout."""
+        kinds = ev.DeleteRecords | ev.ListOffsets | ev.OffsetFetch
+        is_of_admin = self.header.virtual_time and isinstance(attempt.began, kinds)
         return is_of_admin and attempt.span.length_us < _AT_ONCE_US and attempt.ended.error == "TIMED_OUT"
 
     def _was_cut_off(self, attempt: _Attempt) -> bool:
