@@ -1,7 +1,7 @@
 """Checks that Java's clients wait without using a processor.
 
 *NoBusyClient.* Example: a heartbeat's response is late, and the consumer's network thread polls its connections with a
-timeout of 0 until it arrives (KAFKA-21031). No fault excuses that. Loops of less than 5 s are not recorded.
+timeout of 0 until it arrives (KAFKA-21031). No fault explains that. Loops of less than 5 s are not recorded.
 """
 
 from fencepost.checkers.core.claims import ClaimKind

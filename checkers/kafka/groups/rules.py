@@ -40,7 +40,7 @@ LOST = Rule(
 )
 AFTER_UNSUBSCRIBE = Rule(
     "NoCallbackAfterUnsubscribe",
-    "Once a consumer has unsubscribed, its listener is told of no partition.",
+    "Once a consumer has unsubscribed, no rebalance callback has a partition.",
     "manual",
     layer=Layer.CLIENTS,
 )

@@ -1,4 +1,4 @@
-"""Checks that a failure on whole Kafka has an error on which an application can act. No fault excuses another.
+"""Checks that a failure on whole Kafka has an error on which an application can act, even during faults.
 
 *FailureNamesItsCause.* Example: a commit exceeds max.message.bytes, and its coordinator answers UNKNOWN_SERVER_ERROR
 (KAFKA-21583). Or a valid call of the Admin client fails with an IllegalArgumentException (KAFKA-21807).

@@ -4,7 +4,8 @@
 lacks the tombstone, so the deleted key has returned (KAFKA-21410).
 
 *LastValueOfKeyRead.* A key is not checked if retention has deleted its last record, or if a compaction or a new leader
-overlaps the read. An indeterminate record that reached the log may replace the last acknowledged one.
+overlaps the read. An indeterminate record that reached the log may replace the last acknowledged one. Hand-written keys
+that meet no final read or no compaction make the run UNKNOWN. A seed's keys do not.
 
 *TombstoneRetained.* The time counts from when the tombstone was sent, with the lowest delete.retention.ms that the
 topic has had.

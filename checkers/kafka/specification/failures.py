@@ -14,7 +14,8 @@ time in which a change spreads, plus one fetch backoff. In real time both are on
 too. A client may still learn of an earlier disturbance from an error such as NOT_LEADER_OR_FOLLOWER, once for each
 broker. A fault on a client explains only such errors and timeouts, and only a disk fault explains KAFKA_STORAGE_ERROR.
 In KRaft mode, NOT_ENOUGH_REPLICAS needs a fault on the partition's replicas or on the controllers. A transaction's wait
-counts from its request to commit.
+counts from its request to commit. Whole Kafka's Admin has no retries, and reports a former leader or coordinator as a
+timeout within 100 ms. That timeout counts like NOT_LEADER_OR_FOLLOWER.
 
 *NoLastingFailure.* A producer whose last write was acknowledged knows its leader. In KRaft mode, its next write may
 fail or wait only after a fault on a replica of one of its partitions, or after a change of such a partition.
