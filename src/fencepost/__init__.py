@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from fencepost.histories.user_rule import Check, user_rule
     from fencepost.model.configuration.shape import Shape
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 __all__ = [
     "Check",
     "ClusterState",
