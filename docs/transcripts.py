@@ -52,6 +52,8 @@ _EXIT_CODES = {"VALID": 0, "INVALID": 1, "UNKNOWN": 2}
 
 #: A reader follows these from top to bottom.
 GUIDED = (ROOT / "README.md", *sorted((ROOT / "docs").glob("*/tutorial.md")))
+#: These need a JVM. `make conformance` follows them, in the tests of `fencepost real` and of patches.
+NEEDING_A_JVM = (ROOT / "docs/clusters/real-brokers.md", ROOT / "docs/protocol/test-a-patch.md")
 _INSTALLS = "it installs from a package index; tests/project/test_installation.py does that"
 #: The beginning of each line of their `sh` blocks that is not run, and why.
 NOT_RUN = {
@@ -239,7 +241,7 @@ def deterministic_pages() -> list[Path]:
         blocks = [block[3] for block in _BLOCK.finditer(page.read_text(encoding="utf-8")) if block[2] == "console"]
         commands = [step[1] for block in blocks for step in _STEP.finditer(block)]
         is_exact = any("fencepost " in command and not _VARIES.search(command) for command in commands)
-        if is_exact and not any("fencepost real " in command for command in commands):
+        if is_exact and page not in NEEDING_A_JVM:
             found.append(page)
     return found
 
@@ -247,7 +249,7 @@ def deterministic_pages() -> list[Path]:
 if __name__ == "__main__":
     named = [Path(name) for name in sys.argv[1:]]
     failed = []
-    for one in named or deterministic_pages():
-        print(os.path.relpath(one), file=sys.stderr)
-        failed += [] if renew(one, only_deterministic=not named) else [one]
+    for path in named or deterministic_pages():
+        print(os.path.relpath(path), file=sys.stderr)
+        failed += [] if renew(path, only_deterministic=not named) else [path]
     sys.exit(bool(failed))

@@ -10,7 +10,7 @@ from suite.documents import assert_as_shown
 from suite.examples_budget import spread
 from suite.locations import ROOT
 
-from docs.transcripts import GUIDED, NOT_RUN, follow
+from docs.transcripts import GUIDED, NEEDING_A_JVM, NOT_RUN, follow
 
 #: Pages, or sections of them, whose commands are quick, and can run in the test's process.
 QUICK = {
@@ -20,16 +20,14 @@ QUICK = {
     "docs/protocol/schedules-and-workloads.md": "Write a schedule",
     "docs/results/verdicts.md": "",
 }
-#: These need a JVM. `make conformance` follows them, in the tests of `fencepost real` and of patches.
-REAL = ("docs/clusters/real-brokers.md", "docs/protocol/test-a-patch.md")
 SHOWING = [
     page.relative_to(ROOT).as_posix()
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
-    if "```console" in page.read_text(encoding="utf-8")
+    if "```console" in page.read_text(encoding="utf-8") and page not in NEEDING_A_JVM
 ]
 #: CI follows these whole. The tutorial for services takes minutes of real time, and is left to `make soak`.
 IN_CI = [page.relative_to(ROOT).as_posix() for page in GUIDED if page.parent.name != "applications"]
-OTHERS = [page for page in SHOWING if page not in (*REAL, *IN_CI) and QUICK.get(page) != ""]
+OTHERS = [page for page in SHOWING if page not in IN_CI and QUICK.get(page) != ""]
 #: These wait in real time. `make soak` follows two of them, and `make soak-all` all.
 WAITING = [page for page in OTHERS if page.startswith("docs/applications/") and "tutorial" not in page]
 
