@@ -437,7 +437,6 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
         harm="a classic consumer's poll throws when the last KIP-848 member leaves its group",
         workaround="give all classic members the same partition.assignment.strategy",
-        report="sync-after-downgrade.md",
         trigger="A member joins before a downgrade, and prefers another assignor than some other member. It concerns "
         "the failure that follows the INCONSISTENT_GROUP_PROTOCOL for its SyncGroup of that generation.",
     ),
@@ -494,7 +493,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.OTHER,
         trigger="A coordinator's log stays uncommitted for over a second after a topic's deletion. It concerns the "
         "partitions in which the metadata changes that broker's role, until the write commits or times out.",
-        report="deletion-blocks-metadata.md",
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
@@ -761,7 +759,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A member's pattern is resolved to no topic, and the member keeps its target assignment. It concerns "
         "the group until its next assignment.",
-        report="regex-subscriptions.md",
     ),
     KnownBug(
         "STATIC-KEEPS-REGEX",
@@ -780,7 +777,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A static member without a pattern replaces one that had one. It concerns the group until that member "
         "sends one, or is removed.",
-        report="regex-subscriptions.md",
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",
@@ -806,7 +802,6 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A classic member is added to a consumer group, and its join fails. It concerns the group until that "
         "member's removal or a load.",
         found_by=Origin.CAMPAIGN,
-        report="join-without-session.md",
     ),
     KnownBug(
         "LOAD-CHANGES-SESSION",

@@ -80,7 +80,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger="A coordinator is elected again before its load has ended. It concerns the groups of that partition.",
         found_by=Origin.READING,
-        report="elected-twice.md",
     ),
     KnownBug(
         "SHARE-ELECTED-TWICE",

@@ -143,7 +143,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         feature="SCRAM users",
         found_by=Origin.READING,
-        report="scram-users-lost.md",
     ),
     KnownBug(
         "MIG-ABORTED-IN-IMAGE",
@@ -183,6 +182,5 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A running broker gets a snapshot in place of the record that removes it from a partition's replicas. "
         "It concerns that replica until the process ends.",
         found_by=Origin.READING,
-        report="moved-in-snapshot.md",
     ),
 )

@@ -168,7 +168,6 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A registration gets UNKNOWN_SERVER_ERROR after the broker was cleared from the eligible leader "
         "replicas of a topic that is now deleted. It concerns that broker until it registers.",
         feature="a change of min.insync.replicas",
-        report="elr-stale-index.md",
     ),
     KnownBug(
         "ELR-PARTITION-ZERO",

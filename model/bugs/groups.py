@@ -311,7 +311,6 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A deletion of an offset is acknowledged without a tombstone while the offset's transaction is open. "
         "It concerns the reads that miss that offset.",
         feature="transactions",
-        report="group-pending-deletion.md",
     ),
     KnownBug(
         "LATE-SYNC-GROUP",

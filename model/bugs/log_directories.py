@@ -45,7 +45,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A broker removes a stray log and restarts, and the new log of that name then begins at the old one's "
         "start offset. It concerns that partition.",
-        report="inherited-log-start.md",
     ),
     KnownBug(
         "DROPPED-DIRECTORY",
@@ -67,7 +66,6 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A broker shuts down cleanly, registers without its failed directory, and can still be elected for a "
         "partition of it. It concerns that replica until it has caught up or cannot be elected, and the "
         "records that it lacks if it leads before.",
-        report="dropped-directory.md",
     ),
     KnownBug(
         "ERASED-CHECKPOINTS",
@@ -159,7 +157,6 @@ BUGS: tuple[KnownBug, ...] = (
         symptom='the broker logs "Duplicate log directories"',
         workaround="start a broker that has lost a log directory only after it was fenced",
         stake=Stake.RECORDS,
-        report="replica-created-twice.md",
         trigger="A broker's first metadata delta fails, and it then creates an empty log for a replica of its failed "
         "directory. It concerns that copy, and each exit because of that partition's two directories.",
     ),
@@ -244,6 +241,5 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a replica never rejoins the ISR",
         workaround="delete the replica's directory",
         stake=Stake.SERVICE,
-        report="mid-batch-start.md",
     ),
 )

@@ -278,6 +278,5 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A voter that has appended nothing since its start acknowledges records that are not durable. It "
         "concerns that promise and a commit that counts it, and the metadata for good if the voter then loses "
         "those records.",
-        report="raft-unsynced-start.md",
     ),
 )

@@ -192,7 +192,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A controller that has moved is elected twice in a row without a commit, while another voter has its "
         "old address. It concerns the quorum until the next commit, and a broker that gives up its start.",
-        report="moved-leader-unreached.md",
     ),
     KnownBug(
         "REFUSED-SNAPSHOT",
@@ -213,7 +212,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a broker never catches up if the controller restarts or deletes the snapshot during its download",
         workaround="restart the broker",
         stake=Stake.SERVICE,
-        report="refused-snapshot.md",
     ),
     KnownBug(
         "OBSERVER-BUSY-LOOP",

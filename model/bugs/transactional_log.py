@@ -345,7 +345,6 @@ BUGS: tuple[KnownBug, ...] = (
         "concerns that replica until it appends again, and the records that it lacks if it leads before. It "
         "also concerns a final read that times out while the leader's last offset is compacted.",
         feature="a compacted topic",
-        report="compacted-tail.md",
     ),
     KnownBug(
         "KAFKA-19690",
@@ -382,7 +381,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A replica truncates after producer.id.expiration.ms without a producer's batch, and then leads. It "
         "concerns the reads whose last stable offset is the first of a finished transaction.",
-        report="reopened-transaction.md",
         found_by=Origin.CAMPAIGN,
     ),
 )
