@@ -74,7 +74,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a controller failover while a reassignment is cancelled loses acknowledged records",
         workaround="after a cancellation, move the partition only when its ISR has nothing but replicas",
         stake=Stake.RECORDS,
-        report="interrupted-cancellation.md",
     ),
     KnownBug(
         "ZK-CANCELLED-REASSIGNMENT",

@@ -132,7 +132,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a ZooKeeper server has other znodes than the rest, for good",
         workaround="if a server logs a digest mismatch, stop it and remove its snapshots and logs",
         stake=Stake.METADATA,
-        report="dirty-snapshot.md",
     ),
     KnownBug(
         "ZOOKEEPER-4882",

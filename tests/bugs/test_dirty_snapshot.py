@@ -1,4 +1,4 @@
-"""ZOOKEEPER-DIRTY-SNAPSHOT in the model (docs/findings/dirty-snapshot.md)."""
+"""ZOOKEEPER-DIRTY-SNAPSHOT in the model."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""ZOOKEEPER-DIRTY-SNAPSHOT on a real ensemble under Kafka (docs/findings/dirty-snapshot.md).
+"""ZOOKEEPER-DIRTY-SNAPSHOT on a real ensemble under Kafka.
 
 Only ZooKeeper's leader logs a broker's claim of controller epoch 2. It is elected again, writes a snapshot, and dies
 without a follower. In the control it is not elected again.

@@ -1,4 +1,4 @@
-"""ZK-INTERRUPTED-CANCELLATION on real brokers (docs/findings/interrupted-cancellation.md).
+"""ZK-INTERRUPTED-CANCELLATION on real brokers.
 
 Two partitions on brokers 2 and 3 are being extended to broker 4, and both moves are cancelled. The controller dies in
 the middle of the second cancellation. The first is the control.
