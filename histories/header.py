@@ -234,6 +234,8 @@ class Header(_TypedObject):
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()
+    #: The fields of each `AskedEntry`.
+    asked_entries: Sequence[Sequence[Any]] = ()
     #: The workload gives keys to some of its records.
     has_record_keys: bool = False
     #: Those of `workload.JAVA_CALLS` that it uses.

@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, FrozenInstanceError
 from inspect import get_annotations
 from types import MappingProxyType
-from typing import Any, ClassVar, Self, dataclass_transform
+from typing import Any, ClassVar, NamedTuple, Self, dataclass_transform
 
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.transaction_steps import LoseGroup, Poll, Send, TransactionStep, step_from_data, step_to_data
 
 _OF_CONSUMERS = frozenset(
@@ -24,6 +25,28 @@ JAVA_CALLS = (
     *("by_pattern", "wakeup_us", "membership", "asynchronous"),
     *("paused", "seek", "commit_on_revoke", "current_lag", "unbatched"),
 )
+#: Those that must take place in each hand-written operation that has them.
+SINGLE_CALLS = ("seek", "wakeup_us", "current_lag", "membership")
+
+
+class AskedEntry(NamedTuple):
+    """An item of a hand-written workload that must take place, as the header's `asked_entries` has it.
+
+    subject: its group, partition or other key.
+    at_us: when its first repetition is due.
+    single_calls: those of `SINGLE_CALLS` that it uses.
+    """
+
+    number: int
+    f: str
+    subject: str
+    at_us: int
+    single_calls: Sequence[str] = ()
+
+    @property
+    def words(self) -> str:
+        """Its name in a message."""
+        return f"operation {self.number} ({self.f} of {self.subject} at {seconds(self.at_us)})"
 
 
 @dataclass_transform(frozen_default=True)
@@ -79,6 +102,7 @@ class Op(_GivenFields):
     quiet: str | None = None
     pause_us: int | None = None
     asked: bool | None = None
+    entry: int | None = None
 
     # What it acts on.
     key: str = ""

@@ -290,3 +290,8 @@ class RecoveryChecker(BaseChecker):
         )
         change = None if key is None else self.state.last_change(key, faults.end.index)
         self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details)
+
+
+def is_recovery_checked(header: Header) -> bool:
+    """Whether requests that still fail after the faults can be blamed on the servers."""
+    return bool(header.recovery_checked)

@@ -155,6 +155,12 @@ class Disturbances:
             )
         return self._of_clients[client]
 
+    def of_faults(self, client: int | None) -> list[Span]:
+        """Return when a fault, or an operator's restart of a server, may fail a client's request."""
+        failover_us = self._limits.failover_us
+        of_servers = [*self._of_servers(failover_us, None, failover_us), *self._early_returns(failover_us)]
+        return merged([*of_servers, *self.of_migration(), *self.of_client(client)])
+
     def of_server_faults(self) -> list[Span]:
         """Return the times of the faults that hit a server, without any time to settle."""
         return [self._time_of(fault) for fault in self._faults if self._hits_server(fault)]

@@ -17,6 +17,7 @@ from fencepost.histories.vocabulary import (
     SECTIONS,
     AppRequest,
     Injected,
+    KafkaOperation,
     ZnodeOperation,
 )
 from fencepost.histories.vocabulary.declaration import Declared, Field
@@ -57,7 +58,8 @@ _HEADER = """\
 - `requested_faults`: the positions of the faults that a valid run must inject.
 - `until_points`: the position and the point of each hand-written fault with an `until`.
 - `asked_operations`: what [hand-written operations](operations.md#operations-that-test-nothing) must test.
-  `asked_acks` has their `acks` other than -1. `service_operations` counts the operations that were added.
+  `asked_acks` has their `acks` other than -1, and `asked_entries` those that must each take effect.
+  `service_operations` counts the operations that were added.
 - `optional_writes`: a run may be valid although no produce succeeded.
 - `keeps_producers`: no produce asks for a new producer, which would first look up the leader.
 - `largest_record_bytes`: on whole Kafka, the largest value that a produce sends. Without it, any may be too large.
@@ -88,8 +90,9 @@ def render() -> str:
         _example(),
         "The tables below list the fields of each event's `value`, and as `epochs.NAME` those of its `epochs`.",
         "## Operations",
-        "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset.",
-        _entries(OPERATIONS),
+        "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset. "
+        "`entry` numbers an operation of `asked_entries`.",
+        _entries(OPERATIONS, KafkaOperation),
         "## Operations on ZooKeeper",
         _describe(ZnodeOperation),
         _entries(ENSEMBLE_OPERATIONS, ZnodeOperation),

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from docs.generate.markdown import names_in_code, page, table
 from fencepost.harness.spec.operations.kinds import (
+    ASKED,
     COMMON,
     GENERATED,
     KINDS,
@@ -30,12 +31,14 @@ cluster can refuse, such as a topic with more replicas than brokers, is sent and
 [`create-topic`](#create-topic)."""
 
 _UNTESTED = """\
-Hand-written produces, transactions and polls are `asked`. The verdict is UNKNOWN if
+Hand-written operations are `asked`, except for an administrator's reads. The verdict is UNKNOWN if
 
 - none of the produces succeeded, or none of the polls,
 - none of the transactions that send wrote a record,
-- a share group received no record, or
-- no worker of a pipeline committed an output.
+- a share group received no record,
+- no worker of a pipeline committed an output, or
+- another operation, or a poll's `seek`, `wakeup` or `current_lag`, took effect in none of its `times`. A request
+  that is fenced, or fails during a fault, is no such case. The stored field `entry` numbers these operations.
 
 The writes that `cluster.run` adds after the heal do not count. If such a failure is the point of your test, set
 `"asked": false`. A valid run has a note if no transaction committed, no poll returned a record, or every produce to
@@ -53,7 +56,7 @@ def render() -> str:
         "Operations",
         _INTRODUCTION,
         "## Fields of every operation",
-        _table(COMMON),
+        _table(COMMON, [ASKED]),
         "In a schedule file `at` is 0 by default. Schedule files and `cluster.run` can repeat an operation:",
         _table(REPETITION),
         "Generated workloads also have these:",

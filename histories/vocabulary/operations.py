@@ -27,6 +27,9 @@ def share_purpose(group: str) -> str:
 class KafkaOperation(Operation, section=Section.OPERATIONS):
     """An operation of a Kafka client."""
 
+    #: The number of its hand-written operation, if the header's `asked_entries` has that.
+    entry: int | None = None
+
     @property
     def open_attempts(self) -> int:
         """How many attempts of the operation got no answer, and so can still take effect after this completion.

@@ -32,7 +32,7 @@ _SCOPES = {"alter-config": "topic", "alter-group-config": "group", "alter-broker
 #: The reads of a resource whose key is type:name -> what they ask for.
 _DESCRIBED = {"describe-acls": "acls", "describe-client": "config"}
 #: Fields of an operation that only the workload uses; they are not sent in the request.
-_NOT_ARGUMENTS = ("at_us", "client", "queue", "f", "key", "retry", "repeat_until_us", "describe_first")
+_NOT_ARGUMENTS = ("at_us", "client", "queue", "asked", "f", "key", "retry", "repeat_until_us", "describe_first")
 
 
 class Administrator:

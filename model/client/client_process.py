@@ -250,6 +250,8 @@ class ClientProcess(Node):
 
     def invoke(self, operation: Operation, key: str | None, value: dict[str, Any], timeout_us: int) -> None:
         """Record the invocation. The operation's runner calls this once, before its first request."""
+        if operation.data.entry is not None:
+            value = {**value, "entry": operation.data.entry}
         operation.key, operation.value = key, value
         if operation.owner is None:
             self.begun[operation.f] = self.begun.get(operation.f, 0) + 1

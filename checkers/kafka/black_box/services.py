@@ -16,8 +16,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.deadlines import is_recovery_checked
 from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, SERVICES, Service
-from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transaction_causes import cause_for
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER

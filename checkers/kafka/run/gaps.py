@@ -86,11 +86,6 @@ class ImpossibleRecovery(BaseChecker):
         return super().finish()
 
 
-def is_recovery_checked(header: Header) -> bool:
-    """Whether requests that still fail after the faults can be blamed on the servers."""
-    return bool(header.recovery_checked)
-
-
 #: assumption -> the consequence of its destruction, and the rules that are then not checked
 _CONSEQUENCES = {
     Assumption.METADATA: (

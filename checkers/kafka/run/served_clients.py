@@ -4,9 +4,10 @@ A run in which every request failed shows no violation, but it does not show tha
 verdict is UNKNOWN, and the reason names the most frequent error. Example: the cluster's configuration file makes no
 client a super user, and every request fails with TOPIC_AUTHORIZATION_FAILED.
 
-The verdict is also UNKNOWN if no write succeeded, if hand-written operations tested nothing (`asked_operations`), or if
-the clients were stuck until the end, and began none of the workload's final reads. If only other kinds of operation
-never succeeded, they are listed in the notes, except for those that a generated workload tries only in passing.
+The verdict is also UNKNOWN if no write succeeded, if hand-written operations tested nothing (`asked_operations`) or
+did not take place (`asked_entries`), or if the clients were stuck until the end, and began none of the workload's final
+reads. If only other kinds of operation never succeeded, they are listed in the notes, except for those that a generated
+workload tries only in passing.
 """
 
 from fencepost.checkers.core.claims import ClaimId
@@ -14,6 +15,13 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
+from fencepost.checkers.kafka.run.asked_entries import (
+    OPT_OUT,
+    calls_by_entry,
+    has_met_fault,
+    has_taken_place,
+    outcome_words,
+)
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
 from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.majorities import lost_majority
@@ -93,6 +101,7 @@ class ServedClients(BaseChecker):
                 self.claims[ClaimId(self.claim)].leave_open(Gap(GapKind.NOT_CHECKED, note))
         else:
             self._check_writes()
+            self._check_entries()
         return super().finish()
 
     def _is_incidental(self, f: str) -> bool:
@@ -120,6 +129,16 @@ class ServedClients(BaseChecker):
                 GapKind.IDLE_WORKLOAD if is_bad_luck else None,
             )
         self.notes += self._asked.notes()
+
+    def _check_entries(self) -> None:
+        for entry, calls in calls_by_entry(self.header, self.state):
+            if entry.single_calls or has_taken_place(calls):  # the checker `java-calls` decides about those calls
+                continue
+            words = f"{entry.words} {outcome_words(entry, calls)}"
+            if not has_met_fault(calls, self.state):
+                self.gap(f"{words}; {OPT_OUT}", GapKind.IDLE_WORKLOAD, [entry.subject])
+            elif entry.f in self._done:  # otherwise its kind has a note
+                self.notes.append(f"{words} during a fault")
 
     def _faults_hit_each_creation(self) -> bool:
         """Whether each request to create a topic got no answer, and was open during a fault."""

@@ -15,12 +15,15 @@ close is not checked during a disturbance. A classic member may wait behind its 
 """
 
 from collections import defaultdict
+from collections.abc import Sequence
 from functools import cached_property
+from itertools import takewhile
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Assumption, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.run.asked_entries import OPT_OUT
 from fencepost.checkers.kafka.specification.denials import denials
 from fencepost.checkers.kafka.specification.explanations import Explanations
 from fencepost.checkers.kafka.specification.objects import Offset
@@ -32,6 +35,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
+from fencepost.histories.workload import AskedEntry
 
 CLOSES = Rule(
     "ConsumerClosesAsAsked",
@@ -51,9 +55,16 @@ LAG = Rule(
 #: The first `currentLag` only sends a request. The next poll gets the response, or may have to open the connection.
 _LAG_CALLS = 4
 #: The timeout of a close with a membership option, as in `Member.java`.
-_CLOSE_US = 5_000_000
+CLOSE_US = 5_000_000
 #: The member epoch with which a KIP-848 member leaves for good.
 _LEAVE_EPOCH = -1
+#: What has not happened, for each of `SINGLE_CALLS`.
+_MISSED = {
+    "seek": "no seek moved a position; poll a record first, and leave some unread for a seek to the end",
+    "current_lag": "no lag was asked of an assigned partition",
+    "wakeup_us": "no wakeup interrupted a poll; poll while no record waits, or lower wakeup",
+    "membership": "no consumer was closed with a membership outside of a disturbance",
+}
 
 
 class JavaCalls(BaseChecker):
@@ -74,30 +85,47 @@ class JavaCalls(BaseChecker):
 
     def finish(self) -> Result:
         calls = self.state.calls
-        closes = [self._check(call) for call in calls.of(ev.Unsubscribe) if call.asked.membership]
-        polls, timeline = [poll for poll in calls.of(ev.Poll) if poll.is_ok], self.state.timeline
+        closes = [call for call in calls.of(ev.Unsubscribe) if call.asked.membership and self._check(call)]
+        polls = [poll for poll in calls.of(ev.Poll) if poll.is_ok]
         for poll in polls:
             self._check_pause(poll)
         self._check_lags(polls)
+        if not self.header.has_generated_calls:
+            self._require_tested(polls)
+            self._require_each("seek", [poll for poll in calls.of(ev.Poll) if self._has_sought(poll)])
+            self._require_each("current_lag", [poll for poll in polls if poll.answer.lags])
+            self._require_each("wakeup_us", [poll for poll in calls.of(ev.Poll) if poll.answer.is_woken])
+            self._require_each("membership", closes)
+        return super().finish()
+
+    def _require_tested(self, polls: list[ClientCall[ev.Poll]]) -> None:
         commits: list[ClientCall[ev.CommitOffsets | ev.ShareAcknowledge]]
-        commits = calls.of(ev.CommitOffsets, ev.ShareAcknowledge)
+        commits = self.state.calls.of(ev.CommitOffsets, ev.ShareAcknowledge)
+        callbacks = self.state.timeline.all(ev.ConsumerRebalanced)
         untested = {
-            "paused": not self.header.has_generated_calls and self._why_pause_is_untested(polls),
-            "seek": all(seek.offset == seek.former for seek in timeline.all(ev.ConsumerSought))
-            and "no seek moved a position; poll a record first, and leave some unread for a seek to the end",
-            "current_lag": not any(poll.answer.lags for poll in polls) and "no lag was asked of an assigned partition",
-            "commit_on_revoke": not any(callback.committed for callback in timeline.all(ev.ConsumerRebalanced))
+            "paused": self._why_pause_is_untested(polls),
+            "commit_on_revoke": not any(callback.committed for callback in callbacks)
             and "no commit in a rebalance callback succeeded; poll a record before the rebalance",
-            "membership": not any(closes) and "no consumer was closed with a membership outside of a disturbance",
-            "wakeup_us": not any(poll.answer.is_woken for poll in calls.of(ev.Poll))
-            and "no wakeup interrupted a poll; poll while no record waits, or lower wakeup",
             "asynchronous": not any(commit.is_ok and commit.asked.asynchronous for commit in commits)
             and "no asynchronous commit succeeded; poll a record first",
         }
         for name in self.header.java_calls:
-            if (why := untested.get(name)) and not self.header.has_generated_calls:
+            if why := untested.get(name):
                 self.gap(why)
-        return super().finish()
+
+    def _require_each(self, name: str, done: Sequence[ClientCall[ev.KafkaOperation]]) -> None:
+        """Leave a gap for each written operation whose call has not taken place. done: those in which it has."""
+        if name in self.header.java_calls and not done:
+            self.gap(_MISSED[name])
+            return
+        served = {call.asked.entry for call in done}
+        for entry in map(AskedEntry._make, self.header.asked_entries):
+            if name in entry.single_calls and entry.number not in served:
+                self.gap(f"in {entry.words}, {_MISSED[name]}; {OPT_OUT}")
+
+    def _has_sought(self, poll: ClientCall[ev.Poll]) -> bool:
+        seeks = self.state.timeline.later(poll.asked.index, ev.ConsumerSought, node=poll.client, key=poll.asked.group)
+        return any(seek.offset != seek.former for seek in takewhile(lambda seek: seek < poll.answer, seeks))
 
     def _paused_by(self, poll: ClientCall[ev.Poll]) -> list[str]:
         """Return the partitions that a poll has paused while its consumer owned them."""
@@ -186,7 +214,7 @@ class JavaCalls(BaseChecker):
         coordinator = disturbances.of_servers([self.state.metadata.home(OFFSETS_TOPIC, group)])
         refusals = denials(self.header, self.state, f"group:{group}")
         is_disturbed = overlapping(close.span, merged([*coordinator, *disturbances.of_client(close.client), *refusals]))
-        has_timed_out = close.span.until_us - close.span.from_us >= _CLOSE_US
+        has_timed_out = close.span.until_us - close.span.from_us >= CLOSE_US
         is_open = (
             closed is None or not closed.member or (closed.protocol == "classic" if has_timed_out else not close.is_ok)
         )
@@ -201,7 +229,7 @@ class JavaCalls(BaseChecker):
         ]
         removals = timeline.all(ev.GroupMemberRemoved, key=group)
         if has_timed_out:
-            self._report(close, f"did not end within its timeout of {seconds(_CLOSE_US)}")
+            self._report(close, f"did not end within its timeout of {seconds(CLOSE_US)}")
         elif close.asked.membership == "remain" and any(close.asked < leave for leave in leaves):
             self._report(close, "left its group")
         elif (

@@ -28,7 +28,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import HistorySource
-from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.kafka.deadlines import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state import exemptions

@@ -10,7 +10,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.kafka.deadlines import is_recovery_checked
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev

@@ -180,6 +180,8 @@ class Lane:
         elif f not in _TRANSACTIONAL:
             key, value = invocation_of(operation, self._setup.consumer[ISOLATION], bool(operation.require_stable))
             added |= value | ({"retries": True} if operation.retries else {})
+        if operation.entry is not None and f == operation.f:
+            added["entry"] = operation.entry
         self._invocation = _Invocation(f, key, added)
         self._record(INVOKE, self._invocation)
 

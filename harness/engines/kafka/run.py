@@ -220,6 +220,8 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     written = workload_in_header(operations)
     header.asked_operations, header.optional_writes = written.asked_operations, written.optional_writes
     header.keeps_producers = written.keeps_producers
+    if written.asked_entries:
+        header.asked_entries = written.asked_entries
     if written.has_record_keys:
         header.has_record_keys = True
     if calls := sorted({name for operation in operations for name in operation.java_calls}):

@@ -137,13 +137,20 @@ class ClusterSteps:
 
     def commit(self, client: int = 0) -> None:
         """A client commits its position. It does nothing if it has not read anything."""
-        self.operate("commit-offsets", client, **{**membership(client).to_data(), "topics": list(self.topics)})
+        fields = {**membership(client).to_data(), "topics": list(self.topics)}
+        self.operate("commit-offsets", client, asked=False, **fields)
 
     def operate(self, f: str, client: int = 0, **fields: Any) -> None:
         """Start any operation, with the fields of a workload in `spec.json`. Raises InputError if it is invalid."""
         written = {"at_us": self._now_us, "client": client, "f": f, **fields}
         where = type(self).__name__
-        read = read_written(with_producer_fields([written], self._base), where, self._base.shape.clients)
+        read = read_written(
+            with_producer_fields([written], self._base),
+            where,
+            self._base.shape.clients,
+            asks_each=not self._skips_faults,  # the steps of a state machine are random, so any may be refused
+            first_entry=len(self._operations),
+        )
         operations = (with_topic_settings(Op.from_data(fields), self._base) for fields in read)
         for operation in map(RunIds(self._base.renumbered_nodes, where).in_operation, operations):
             self._operations.append(operation)

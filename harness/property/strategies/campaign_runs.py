@@ -72,10 +72,8 @@ class CampaignRun:
             plain = operation.only("at_us", "f") | Op(client=operation.client % spec.shape.clients)
             if operation.f == "produce" and operation.topic in TOPICS and 0 <= operation.partition < PARTITIONS:
                 yield plain | operation.only("topic", "partition", "count", "acks", "idempotent") | Op(asked=False)
-            elif operation.f == "poll":
+            elif operation.f in ("poll", "commit-offsets"):
                 yield plain | membership(plain.client) | Op(asked=False)
-            elif operation.f == "commit-offsets":
-                yield plain | membership(plain.client)
 
 
 def _names_node(fault: Fault) -> bool:

@@ -27,7 +27,7 @@ from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.spec.generators.clients import GROUPS, membership, partitions_of
 from fencepost.harness.spec.generators.framing import creation_us, framed_from, needed_topics
 from fencepost.harness.spec.generators.transactions import PIPELINE, PREFIX
-from fencepost.harness.spec.operations.kinds import KINDS
+from fencepost.harness.spec.operations.kinds import ASKED_SINGLY, ASKED_TOGETHER, KINDS
 from fencepost.harness.spec.operations.reading import read_operation
 from fencepost.harness.spec.operations.values import TOPIC_LIST
 from fencepost.harness.spec.run_spec import RunSpec
@@ -151,7 +151,7 @@ def _operation(at_us: int, client: int, f: str, fields: dict[str, Any]) -> Clien
     elif f == "transform":
         f = "txn"
         fields = {"key": f"{PREFIX}-worker-{client}", **fields}
-    if "asked" in KINDS[f].fields:
+    if f in (*ASKED_TOGETHER, *ASKED_SINGLY):
         # A hand-written ("asked") operation must achieve something, or the run has tested too little. A generated one
         # may fail, for example because it meets a fault.
         fields = {**fields, "asked": False}

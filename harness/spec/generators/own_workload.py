@@ -24,7 +24,8 @@ def with_own_operations(spec: RunSpec) -> RunSpec:
     if spec.workload is not None or not names_own_workload(spec):
         return spec
     written = generate(spec.plugins, "workload", name, lambda: plugin_info(spec, name))
-    return _with_written(spec, written, f"the workload {name}")
+    # A generator chooses its operations at random, so the cluster may refuse some.
+    return _with_written(spec, written, f"the workload {name}", asks_each=False)
 
 
 def with_workload_file(spec: RunSpec) -> RunSpec:
@@ -48,11 +49,11 @@ def with_workload_file(spec: RunSpec) -> RunSpec:
         if others := [field for field in written if field not in ("workload", "comment", "description")]:
             raise InputError(f"{name}: a workload has only operations; take out {others[0]!r:.60}, or use --schedule")
         written = written["workload"]
-    return _with_written(spec, written, name)
+    return _with_written(spec, written, name, asks_each=True)
 
 
-def _with_written(spec: RunSpec, written: Any, where: str) -> RunSpec:
-    read = read_workload(with_producer_fields(written, spec), where, spec.shape.clients)
+def _with_written(spec: RunSpec, written: Any, where: str, asks_each: bool) -> RunSpec:
+    read = read_workload(with_producer_fields(written, spec), where, spec.shape.clients, asks_each=asks_each)
     operations = following_settings(list(map(Op.from_data, read)), spec, where)
     if not operations:
         raise InputError(f"{where}: it has no operation; add one, such as a produce")

@@ -122,7 +122,7 @@ _FIELDS = {
 }
 #: These say when and how often an operation runs, and what only Java's clients have.
 _OF_ALL_OPERATIONS = (
-    *("f", "at_us", "client", "asked", "quiet", "pause_us", "retry", "repeat_until_us", "queue"),
+    *("f", "at_us", "client", "asked", "entry", "quiet", "pause_us", "retry", "repeat_until_us", "queue"),
     *(field.name for field in OF_JAVA),
 )
 #: The model's own names for the release and for feature levels, and a switch that changes only its speed.

@@ -21,6 +21,7 @@ from fencepost.harness.spec.operations.values import any_case, plain_int, text, 
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.values import FLAG, ValueType, or_null
 from fencepost.histories.vocabulary import ACCEPT, REJECT, RELEASE, RENEW
+from fencepost.model.client.classification import READS
 from fencepost.model.client.log_reader import TIMESTAMPS
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.known import MODELLED_OF_TOPICS
@@ -79,7 +80,8 @@ class OperationKind:
     @cached_property
     def fields(self) -> dict[str, OperationField]:
         """All fields but `f`, by name."""
-        return {field.name: field for field in (*COMMON, *GENERATED, *self.needs, *self.may, *self.ignores)}
+        own = (*self.needs, *self.may, *self.ignores)
+        return {field.name: field for field in (*COMMON, *GENERATED, ASKED, ENTRY, *own)}
 
 
 #: The fields of every operation.
@@ -113,10 +115,10 @@ REPETITION = (
 
 #: Marks an operation that the user relies on, so that it does not go unnoticed if it tests nothing.
 ASKED = OperationField(
-    "asked",
-    FLAG,
-    "Whether it [must test something](#operations-that-test-nothing). The default is true if it is hand-written.",
+    "asked", FLAG, "Whether it [must test something](#operations-that-test-nothing); true if it is hand-written."
 )
+#: Reading a hand-written workload adds this field, so that the history shows which operations have taken place.
+ENTRY = OperationField("entry", values.INDEX, "Its position in the hand-written workload.")
 _TOPIC = OperationField("topic", values.TOPIC, "The topic.")
 _PARTITION = OperationField("partition", values.INDEX, "The partition.")
 _GROUP = OperationField("group", text("the name of a group"), "`group.id`.")
@@ -248,7 +250,6 @@ KINDS: dict[str, OperationKind] = {
             OperationField("key", values.RECORD_KEY, "The key of all its records. By default each has its own."),
             OperationField("tombstone", FLAG, "Their value is null, which deletes `key` in a compacted topic."),
             OperationField("skew_us", values.SKEW, "Add this to their timestamps, as a wrong clock does."),
-            ASKED,
         ),
         conflict=_produce_conflict,
     ),
@@ -268,7 +269,6 @@ KINDS: dict[str, OperationKind] = {
                 "Whole Kafka only: first seek in each partition that it has read. `back` repeats the last records.",
             ),
             OperationField("current_lag", FLAG, "Whole Kafka only: call `currentLag` afterwards."),
-            ASKED,
         ),
         conflict=_subscription_conflict,
     ),
@@ -368,7 +368,6 @@ KINDS: dict[str, OperationKind] = {
             *_MEMBER,
             _ISOLATION,
             *_TRANSACTION,
-            ASKED,
         ),
         conflict=_transaction_conflict,
     ),
@@ -387,7 +386,6 @@ KINDS: dict[str, OperationKind] = {
             OperationField(
                 "final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."
             ),
-            ASKED,
         ),
     ),
     "share-acknowledge": OperationKind(
@@ -488,6 +486,11 @@ KINDS: dict[str, OperationKind] = {
     "add-controller": OperationKind("Add a voter to a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
     "remove-controller": OperationKind("Remove a voter from a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
 }
+
+#: The hand-written operations of these kinds must achieve something together.
+ASKED_TOGETHER = ("produce", "poll", "txn", "share-poll")
+#: Each hand-written operation of these kinds must take place. A read is left out, because an error is an answer too.
+ASKED_SINGLY = tuple(f for f in KINDS if f not in (*ASKED_TOGETHER, *READS))
 
 #: The fields that whole Kafka's generator adds. Only its stored specs have them.
 OF_JAVA = (

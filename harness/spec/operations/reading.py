@@ -12,7 +12,10 @@ from typing import Any
 
 from fencepost.harness.spec.operations.kinds import (
     ASKED,
+    ASKED_SINGLY,
+    ASKED_TOGETHER,
     COMMON,
+    ENTRY,
     JAVA_KINDS,
     KINDS,
     REPETITION,
@@ -25,7 +28,7 @@ from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.histories.transaction_steps import Send
 from fencepost.histories.values import WrongValueError
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND, share_purpose
-from fencepost.histories.workload import Op
+from fencepost.histories.workload import SINGLE_CALLS, AskedEntry, Op
 from fencepost.nemesis.core.spellings import stored_times
 
 MAX_OPERATIONS = 1_000_000
@@ -83,13 +86,17 @@ def read_operations(
     return [read_operation(entry, place, clients, of_java) for place, entry in _placed(written, where)]
 
 
-def read_written(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
+def read_written(
+    written: Any, where: str, clients: int | None = None, *, asks_each: bool = True, first_entry: int = 0
+) -> list[dict[str, Any]]:
     """Read a hand-written workload: `times` and `every` repeat an operation, and `asked` is true by default.
 
+    asks_each: the default of `asked` for the operations that must take place singly. Those get the field `entry`.
+    first_entry: the number of the first operation.
     Raises InputError, which names the operation and the field.
     """
     workload: list[dict[str, Any]] = []
-    for place, entry in _placed(written, where):
+    for position, (place, entry) in enumerate(_placed(written, where), first_entry):
         _kind_of(entry, place)
         fields = stored_times(dict(entry), {"every": "every_us"}, place)
         repetition = {
@@ -101,13 +108,21 @@ def read_written(written: Any, where: str, clients: int | None = None) -> list[d
         if len(workload) + times > MAX_OPERATIONS:
             raise InputError(f"{place}: times: a workload can have at most {MAX_OPERATIONS} operations")
         first = read_operation(fields, place, clients)
-        if ASKED.name in KINDS[first["f"]].fields and "quiet" not in first:
+        if first.get(ASKED.name, asks_each and "quiet" not in first) and _is_asked_singly(first):
+            first.setdefault(ENTRY.name, position)
+        if first["f"] in ASKED_TOGETHER and "quiet" not in first:
             first.setdefault(ASKED.name, True)
         workload += [{**first, "at_us": first["at_us"] + number * every_us} for number in range(times)]
     return workload
 
 
-def read_workload(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
+def _is_asked_singly(operation: Mapping[str, Any]) -> bool:
+    return operation["f"] in ASKED_SINGLY or any(operation.get(name, False) is not False for name in SINGLE_CALLS)
+
+
+def read_workload(
+    written: Any, where: str, clients: int | None = None, *, asks_each: bool = True
+) -> list[dict[str, Any]]:
     """Return the operations in the form of `spec.json`. In a file, an operation without a time is due at 0.
 
     clients: their number, if it is known. Raises InputError, which names the operation and the field.
@@ -116,7 +131,7 @@ def read_workload(written: Any, where: str, clients: int | None = None) -> list[
         written = [
             {"at_us": 0, **entry} if isinstance(entry, dict) and "at" not in entry else entry for entry in written
         ]
-    return read_written(written, where, clients)
+    return read_written(written, where, clients, asks_each=asks_each)
 
 
 def _placed(written: Any, where: str) -> Iterable[tuple[str, Any]]:
@@ -186,8 +201,21 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         loaded_partitions=_loaded_partitions(workload),
         asked_acks=sorted({operation.acks for operation in asked if operation.acks != -1}),
     )
+    if entries := _asked_entries(workload):
+        header.asked_entries = list(map(list, entries))
     has_keys = any(operation.has_record_keys for operation in workload)
     return header.updated(Header(has_record_keys=True)) if has_keys else header
+
+
+def _asked_entries(workload: Sequence[Op]) -> list[AskedEntry]:
+    entries: dict[tuple[int, str], AskedEntry] = {}
+    for operation in workload:
+        if operation.entry is not None and operation.asked is not False:
+            subject = operation.key or operation.group or f"{operation.topic}-{operation.partition}"
+            calls = [name for name in operation.java_calls if name in SINGLE_CALLS]
+            entry = AskedEntry(operation.entry, operation.f, subject, operation.at_us, calls)
+            entries.setdefault((entry.number, entry.f), entry)
+    return list(entries.values())
 
 
 def _loaded_partitions(workload: Sequence[Op]) -> list[str]:

@@ -82,5 +82,6 @@ def scenario_from_data(data: dict[str, Any], bugs: list[str], where: str) -> Run
     del spec["duration"]
     # `asked` marks the faults as required: they are injected even if they destroy data.
     spec["faults"] = asked(read_schedule(data, where), where)
-    spec["workload"] = read_workload(data["workload"], where)
+    # A known bug can itself make an operation fail, and its violation shows that the scenario has taken place.
+    spec["workload"] = read_workload(data["workload"], where, asks_each=not bugs)
     return spec_from_data({"seed": 1, "bugs": bugs, **spec}, where)

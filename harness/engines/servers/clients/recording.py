@@ -32,6 +32,8 @@ _WORKLOAD_FIELDS = (
     "latest_us",
     "queue",
     "pause_us",
+    "asked",
+    "entry",
 )
 
 

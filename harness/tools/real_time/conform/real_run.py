@@ -15,7 +15,7 @@ from pathlib import Path
 from statistics import median_low
 from typing import Any, cast
 
-from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.kafka.deadlines import is_recovery_checked
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.engines.servers.zookeeper_servers import CONFIGURATION

@@ -6,6 +6,7 @@ from written.served_history import ServedHistory
 
 from fencepost.checkers.kafka.specification.java_calls import JavaCalls
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.workload import SINGLE_CALLS
 
 RECORDS = "abcde"
 
@@ -58,12 +59,29 @@ def test_each_paused_partition_must_hold_back_a_record(written: int, read: int, 
     assert len(result.gaps) == gaps
 
 
-@pytest.mark.parametrize("offset", [2, 5])
-def test_a_written_seek_must_move_a_position(offset: int) -> None:
-    history, seek = with_owner("seek"), {"partition": KEY, "where": "end", "former": 2, "offset": offset}
-    history.observe("consumer-sought", 1001, {"consumer": "a", "member": "a", **seek}, "billing")
-    (result,) = poll(history).checked(JavaCalls)
-    assert len(result.gaps) == (offset == 2)
+def call(history: ServedHistory, name: str, entry: int, takes_place: bool) -> None:
+    value = {"group": "billing", "consumer": "a", "records": {}, "entry": entry}
+    if name == "membership":
+        history.reports("a", "joined", "consumer")
+        if takes_place:
+            history.asks("unsubscribe", "billing", {"membership": "remain", "entry": entry})
+        return
+    history.client(INVOKE, "poll", None, value, 0)
+    if name == "seek":
+        seek = {"partition": KEY, "where": "end", "former": 2, "offset": 2 + takes_place}
+        history.observe("consumer-sought", 1001, {"consumer": "a", "member": "a", **seek}, "billing")
+    history.client(OK, "poll", None, value | {"is_woken": takes_place, "lags": {KEY: 0} if takes_place else {}}, 0)
+
+
+@pytest.mark.parametrize("name", SINGLE_CALLS)
+@pytest.mark.parametrize(("outcomes", "missed"), [("01", [0]), ("10", [1]), ("11", []), ("011", [])])
+def test_each_written_call_must_take_place_in_one_repetition(name: str, outcomes: str, missed: list[int]) -> None:
+    f = "unsubscribe" if name == "membership" else "poll"
+    history = with_owner(name, asked_entries=[[entry, f, "billing", 0, [name]] for entry in range(2)])
+    for position, outcome in enumerate(outcomes):
+        call(history, name, position % 2, outcome == "1")
+    (result,) = history.checked(JavaCalls)
+    assert [gap.partition(" (")[0] for gap in result.gaps] == [f"in operation {entry}" for entry in missed]
 
 
 @pytest.mark.parametrize(

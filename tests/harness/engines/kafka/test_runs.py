@@ -474,8 +474,8 @@ def test_a_denial_of_one_topic_leaves_a_commit_open_and_fails_a_fetch(fencepost:
         *({**topic, "key": name} for name in ("orders", "audit")),
         {**acl, "operation": "ALL", "permission": "DENY"},
         {**commit, "at": "2s", "offsets": [["orders", 0, 1]]},
-        {**commit, "at": "4s", "offsets": [["orders", 0, 2], ["audit", 0, 2]]},
-        {**commit, "at": "5s", "offsets": [["audit", 0, 3]]},
+        {**commit, "at": "4s", "offsets": [["orders", 0, 2], ["audit", 0, 2]], "asked": False},
+        {**commit, "at": "5s", "offsets": [["audit", 0, 3]], "asked": False},
         {**commit, "at": "5500ms", "f": "fetch-offsets", "partitions": ["orders-0", "audit-0"]},
     ]
     schedule = {"duration": "6s", "faults": ["pause broker 1 at 3s for 100ms"], "workload": workload}

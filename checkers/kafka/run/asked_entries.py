@@ -1,0 +1,95 @@
+"""Whether each hand-written operation that changes something took place. `served_clients` reports the result.
+
+Example: a schedule moves a share group's offsets while the group has a member. The coordinator refuses that, as it
+must. No rule is broken, but the user's scenario did not happen, so the verdict is UNKNOWN.
+
+An *entry* is one item of a written workload, with its repetitions. The header lists these in `asked_entries`, and each
+of their invocations has the entry's number. One success is enough. A failure that a fault can have caused is a result
+of the scenario, and gets only a note. So is, without a note, the fencing of a group's member or of a producer.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
+from fencepost.checkers.kafka.refusals.allowed import OF_STALE_MEMBERS, SILENCE
+from fencepost.checkers.state.client_calls import ClientCall
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import ALWAYS, Span, overlapping
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
+from fencepost.histories.header import Header
+from fencepost.histories.workload import AskedEntry
+
+type Call = ClientCall[ev.KafkaOperation]
+
+OPT_OUT = 'if that is intended, give it "asked": false'
+#: These errors follow from the request alone, so no fault explains them.
+_OF_WRONG_REQUESTS = frozenset(
+    {"INVALID_REQUEST", "INVALID_CONFIG", "INVALID_PARTITIONS", "INVALID_TOPIC_EXCEPTION", "INVALID_GROUP_ID"}
+)
+#: With these errors, a coordinator or a leader fences a client that another one has replaced.
+_OF_FENCING = frozenset(
+    {*OF_STALE_MEMBERS, "FENCED_INSTANCE_ID", "UNRELEASED_INSTANCE_ID", "INVALID_RECORD_STATE"}
+    | {"PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"}
+)
+#: Why a client skips an operation.
+_WHY_SKIPPED = {
+    ev.CommitOffsets.F: "its consumer had nothing to commit",
+    ev.ShareAcknowledge.F: "its consumer held no record",
+    ev.Unsubscribe.F: "its client had no consumer in that group",
+    ev.ShareClose.F: "its client had no consumer in that group",
+}
+
+
+def calls_by_entry(header: Header, state: SharedState) -> Iterator[tuple[AskedEntry, list[Call]]]:
+    """Yield each entry with its calls, which include repetitions and retries."""
+    if not header.asked_entries:
+        return
+    calls: dict[tuple[int | None, str], list[Call]] = defaultdict(list)
+    for call in state.calls.of(ev.KafkaOperation):
+        calls[call.asked.entry, call.asked.f].append(call)
+    for entry in map(AskedEntry._make, header.asked_entries):
+        yield entry, calls[entry.number, entry.f]
+
+
+def has_taken_place(calls: Sequence[Call]) -> bool:
+    """Return whether one of an entry's calls has done its work, or has been fenced."""
+    has_lost_answer = False
+    for call in calls:
+        error = call.answer.error
+        if (call.is_ok and not _has_changed_nothing(call.answer)) or error in _OF_FENCING:
+            return True
+        # The cluster is in the state that was asked for.
+        has_lost_answer |= call.answer.open_attempts > 1 or (error in SILENCE and call.may_act_later)
+        if error == "ELECTION_NOT_NEEDED" or (error == "TOPIC_ALREADY_EXISTS" and has_lost_answer):
+            return True
+    return False
+
+
+def has_met_fault(calls: Sequence[Call], state: SharedState) -> bool:
+    """Return whether a fault can have caused the failure of one of these calls."""
+    for call in calls:
+        span = Span(call.asked.time_us, ALWAYS.until_us) if call.answer.type == INVOKE else call.span
+        is_wrong = is_refusal(call.answer.error) or call.answer.error in _OF_WRONG_REQUESTS
+        if not (call.is_ok or is_wrong) and overlapping(span, state.disturbances.of_faults(call.client)):
+            return True
+    return False
+
+
+def outcome_words(entry: AskedEntry, calls: Sequence[Call]) -> str:
+    """Describe the end of an entry that has not taken place."""
+    if not calls:
+        return f"was skipped, because {_WHY_SKIPPED[entry.f]}" if entry.f in _WHY_SKIPPED else "never began"
+    last = calls[-1]
+    if last.is_ok:
+        return "changed nothing"
+    return f"failed with {last.answer.error}" if last.answer.error else "got no response"
+
+
+def _has_changed_nothing(answer: ev.KafkaOperation) -> bool:
+    """Whether a successful request has found nothing to change, and no earlier attempt can have changed it."""
+    match answer:
+        case ev.AlterShareOffsets(changed=0) | ev.DeleteAcl(deleted=False):
+            return not answer.may_act_later
+    return False
