@@ -62,7 +62,8 @@ class VirtualClients:
         ending = ShareEnding(operations, cluster.setup.servers(), patience_us)
         self._share_rounds = ending.rounds(cluster.recorder.events)
         self._groups = SettlingGroups(cluster.recorder.events)
-        self._has_read = self._has_repeated_early = False
+        #: The kinds of lane that have repeated the outdated reads.
+        self._repeated_in: set[int] = set()
         self.have_ended = False
         #: When `stop` has killed the clients.
         self.stopped_us: int | None = None
@@ -161,31 +162,26 @@ class VirtualClients:
         self._reads += self._further_reads()
         self._read(self._reads)
 
-    def _read(self, reads: Sequence[Op]) -> None:
+    def _read(self, reads: Sequence[Op], kind: int = _READS) -> None:
         for read in reads:
-            self._lane(read.client, _READS).add([read])
+            self._lane(read.client, kind).add([read])
         self._clock.schedule(_CHECK_US, self._await_reads)
 
     def _await_reads(self) -> None:
-        """Repeat the reads once if they began while a client was still writing."""
-        if not self._are_idle:
-            self._repeat_early()
-            self._clock.schedule(_CHECK_US, self._await_reads)
-        elif self._has_read:
-            self._end_share_groups()
-        else:
-            self._has_read, earlier = True, self._reads
-            self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
+        """Repeat the reads that began while a client was still writing: when the writes end, and when the reads do.
 
-    def _repeat_early(self) -> None:
-        """Repeat the outdated reads as soon as all writes have ended. The read of an offline partition never ends."""
-        if self._has_repeated_early or not all(
-            lane.is_idle for (_, kind), lane in self._lanes.items() if kind != _READS
-        ):
-            return
-        self._has_repeated_early = True
-        for read in outdated_reads(self._reads, self._cluster.recorder.events):
-            self._lane(read.client, _MAIN).add([read])
+        The first repetition uses the main lanes, because the read of an offline partition blocks its lane for ever.
+        """
+        busy = {kind for (_, kind), lane in self._lanes.items() if not lane.is_idle}
+        kind = _MAIN if busy else _READS
+        if busy <= {_READS} and kind not in self._repeated_in:
+            self._repeated_in.add(kind)
+            outdated = outdated_reads(self._reads, self._cluster.recorder.events)
+            self._read(outdated if busy else [*outdated, *self._further_reads()], kind)
+        elif busy:
+            self._clock.schedule(_CHECK_US, self._await_reads)
+        else:
+            self._end_share_groups()
 
     def _end_share_groups(self) -> None:
         if self._are_idle:
