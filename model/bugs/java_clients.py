@@ -98,7 +98,8 @@ BUGS: tuple[KnownBug, ...] = (
             product=Product.CLIENT,
         ),
         harm="an application never learns the lag of a paused partition",
-        trigger="A classic consumer has paused a partition, and has never known its lag. It concerns that lag.",
+        trigger="A classic consumer has paused a partition, and has never known its lag. A fault, an election or an "
+        "ACL can have failed its first request. It concerns that lag.",
     ),
     KnownBug(
         "KAFKA-21031",
@@ -126,7 +127,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=_unreleased("4.1", "4.4", "trunk"),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a close starts a rebalance against its options, or hangs and fills the log",
-        trigger="A dynamic member of the consumer protocol is closed with REMAIN_IN_GROUP. It concerns that close.",
+        trigger="A dynamic member of the consumer protocol is closed with REMAIN_IN_GROUP. It concerns that close, "
+        "but a hang only after max.poll.interval.ms without a poll.",
     ),
     KnownBug(
         "KAFKA-21455",

@@ -38,8 +38,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="one producer's wrong clock can fill the disks of a tiered topic",
         condition=Condition.TIERED_STORAGE,
         workaround="lower message.timestamp.after.max.ms",
-        trigger="A record's timestamp is still ahead when its segment or a later one is copied. It concerns that "
-        "segment.",
+        trigger="A record's timestamp is still more than local.retention.ms ahead when its local segment or a later "
+        "one is copied. It concerns that segment.",
     ),
     KnownBug(
         "KAFKA-20910",

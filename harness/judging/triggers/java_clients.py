@@ -2,10 +2,22 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
+from fencepost.checkers.kafka.specification.java_calls import CLOSE_US
 from fencepost.checkers.state.roles import Consumers, consumers_after
+from fencepost.checkers.state.spans import Span
 from fencepost.checkers.suite.damage import DamageKind
-from fencepost.harness.judging.triggers.history import History, Sign, finds, index_of, only, time_of
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Sign,
+    Update,
+    finds,
+    index_of,
+    only,
+    time_of,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
@@ -17,6 +29,8 @@ _AT_ONCE_US = 20_000
 _POLL_INTERVAL_MS = 300_000
 #: The request that a busy loop waits for can be answered this long after the loop has begun.
 _ANSWERED_US = 1_000_000
+#: Brokers can give a new consumer old metadata for this long after a fault or an election.
+_SPREAD_US = 10_000_000
 
 
 def _consumers_at(history: History, event: Event) -> Consumers:
@@ -113,31 +127,71 @@ def _loops_during_share_heartbeats(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-20131")
 def _lags_of_paused_partitions(history: History) -> Iterator[Sign]:
-    known: set[tuple[str | None, str]] = set()
+    #: The poll that has first asked for each lag since its partition was assigned. None once the lag was known.
+    first: dict[tuple[str | None, str], ev.Poll | None] = {}
     changes: Sequence[ev.Poll | ev.ConsumerRebalanced] = history.all(ev.Poll, ev.ConsumerRebalanced)
     for change in changes:
         if isinstance(change, ev.ConsumerRebalanced):
-            known.difference_update((change.consumer, partition) for partition in change.partitions)
+            for key in change.partitions:
+                first.pop((change.consumer, key), None)
             continue
-        known.update((change.consumer, partition) for partition, lag in change.lags.items() if lag is not None)
-        unknown = [key for key in change.paused if key in change.lags and (change.consumer, key) not in known]
-        if unknown and (state := _state_of(history, change.consumer, change)) and state.protocol == "classic":
-            yield from (
-                Sign(change, "KAFKA-20131", key, until_us=change.time_us, events=only(change)) for key in unknown
-            )
+        for key, lag in change.lags.items():
+            asked = first[change.consumer, key] = first.get((change.consumer, key), change) if lag is None else None
+            if asked is None or key not in change.paused:
+                continue
+            state = _state_of(history, change.consumer, change)
+            if state and state.protocol == "classic" and _may_have_lost_end_offset(history, asked, state.node, key):
+                yield Sign(change, "KAFKA-20131", key, until_us=change.time_us, events=only(change))
+
+
+def _may_have_lost_end_offset(history: History, poll: ev.Poll, client: int, key: str) -> bool:
+    """Whether the ListOffsets request after this poll can have failed. The history does not have that request.
+
+    A consumer notices a broken connection or a new leader only with a request, so each cause in its life counts.
+    """
+    born = next(state for state in history.all(ev.ConsumerState, node=client) if state.consumer == poll.consumer)
+    life = Span(born.time_us - _SPREAD_US, poll.time_us + HANDLING_US)
+    others = {*history.header.clients} - {client}
+    for fault in history.all(ev.Injected):
+        is_active = fault.remains or life.from_us <= fault.time_us + fault.duration_us
+        is_elsewhere = bool(fault.nodes) and others.issuperset(fault.nodes)
+        if fault.error is None and fault.time_us <= life.until_us and is_active and not is_elsewhere:
+            return True
+    elections = (
+        update.event
+        for updates in history.metadata.updates.values()
+        for update in updates
+        if update.key == key and _is_news_to(born, update)
+    )
+    stops = (stop for stop in history.all(ev.NodeStopped) if stop.node in history.header.brokers)
+    # A request that waits for its connection expires while the application is busy.
+    busy = (other for other in history.all(ev.Poll) if other.busy_us and other.time_us >= poll.time_us)
+    own = (other for other in busy if _client_of(history, other) == client)
+    is_denied = any(acl.key in (f"topic:{topic_of(key)}", "topic:*") for acl in history.all(ev.CreateAcl) if acl < poll)
+    return is_denied or any(life.has(cause.time_us) for cause in chain(elections, stops, own))
+
+
+def _is_news_to(born: ev.ConsumerState, update: Update) -> bool:
+    """Whether a change of a partition can leave a consumer without its leader."""
+    if update.before is None or update.after is None:
+        return update.event.time_us >= born.time_us - HANDLING_US
+    return update.before.leader_epoch != update.after.leader_epoch
 
 
 @finds("KAFKA-21220")
 def _closes_that_remain(history: History) -> Iterator[Sign]:
+    """Each such close of a dynamic member can leave the group, but only one after the poll timer's end can hang."""
     for close in (
         close for close in history.all(ev.Unsubscribe) if close.type != INVOKE and close.membership == "remain"
     ):
         state = history.last(close.index, ev.ConsumerState, node=_client_of(history, close), key=close.key)
         if state is None or state.protocol != "consumer":
             continue
-        if not any(
-            sent.member == state.member and sent.instance for sent in history.all(ev.GroupRequest, key=close.key)
-        ):
+        if any(sent.member == state.member and sent.instance for sent in history.all(ev.GroupRequest, key=close.key)):
+            continue
+        began_us = _began_us(history, close)
+        polls = [poll for poll in history.earlier(close.index, ev.Poll) if poll.consumer == state.consumer]
+        if close.time_us - began_us < CLOSE_US or _has_poll_timer_expired(history, polls, began_us):
             yield Sign(close, "KAFKA-21220", close.key, until_us=close.time_us, events=only(close))
 
 
@@ -208,17 +262,21 @@ def _losses_after_buffered_records(history: History) -> Iterator[Sign]:
         polls = [poll for poll in history.earlier(leave.index, ev.Poll) if poll.consumer == loss.consumer]
         if not polls or not _found_buffered_records(history, polls[0]):
             continue
-        # Each other poll has reset the timer.
-        reset_us = next((_began_us(history, poll) for poll in polls if not _found_buffered_records(history, poll)), 0)
-        settings = {**history.header.properties, **history.header.consumer_properties}
-        interval_us = 1_000 * float(settings.get("max.poll.interval.ms", _POLL_INTERVAL_MS))
-        if leave.time_us - reset_us >= interval_us - _AT_ONCE_US:
+        if _has_poll_timer_expired(history, polls, leave.time_us):
             yield Sign(loss, "KAFKA-21808", loss.key, until_us=loss.time_us, events=only(loss))
 
 
-def _began_us(history: History, poll: ev.Poll) -> int:
-    earlier = history.earlier(poll.index, ev.Poll)
-    return next(began.time_us for began in earlier if (began.type, began.process) == (INVOKE, poll.process))
+def _has_poll_timer_expired(history: History, polls: Sequence[ev.Poll], time_us: int) -> bool:
+    """polls: a consumer's earlier ones, the latest first. Each resets the timer, unless it finds buffered records."""
+    reset_us = next((_began_us(history, poll) for poll in polls if not _found_buffered_records(history, poll)), 0)
+    settings = {**history.header.properties, **history.header.consumer_properties}
+    interval_us = 1_000 * float(settings.get("max.poll.interval.ms", _POLL_INTERVAL_MS))
+    return time_us - reset_us >= interval_us - _AT_ONCE_US
+
+
+def _began_us(history: History, end: ev.Poll | ev.Unsubscribe) -> int:
+    earlier = history.earlier(end.index, type(end))
+    return next(began.time_us for began in earlier if (began.type, began.process) == (INVOKE, end.process))
 
 
 def _found_buffered_records(history: History, poll: ev.Poll) -> bool:

@@ -114,11 +114,23 @@ def _interrupted_rebuild(has_trigger: bool) -> Failure:
 
 
 @written("KAFKA-20609")
-def _future_timestamp(has_trigger: bool) -> Failure:
-    cluster, write = Cluster(), {"records": ["a"], "acks": -1, "base_offset": 0}
-    cluster.client("ok", "produce", "t-0", {**write, "skew_us": END_US if has_trigger else 1})
-    segment = {"topic_id": "id", "segment": "s", "start_offset": 0, "end_offset": 1, "broker": 1}
-    return cluster, at(cluster.observe("segment-stored", 1000, segment, "t-0"), "TieringCatchesUp", "t-0", 1)
+def _future_timestamp(has_trigger: bool, miss: str = "") -> Failure:
+    timestamps = "LogAppendTime" if miss == "append time" else "CreateTime"
+    cluster = Cluster(**{"local.retention.ms": "5000", "message.timestamp.type": timestamps})
+    cluster.of_replica("log-append", 1, role="leader", base_offset=2 if miss == "later" else 0, records=["a"])
+    cluster.client(
+        "ok", "produce", "t-0", {"records": ["a"], "acks": 0, "skew_us": 5_500_000 if has_trigger else 5_000_000}
+    )
+    if miss == "deleted":
+        cluster.of_replica("local-log-start", 1, local_start_offset=1)
+    segment = {"topic_id": "new" if miss == "new topic" else "id", "segment": "s", "start_offset": 1, "end_offset": 2}
+    stored = cluster.observe("segment-stored", 1000, {**segment, "broker": 1}, "t-0")
+    return cluster, at(stored, "TieringCatchesUp", "t-0", 1)
+
+
+@pytest.mark.parametrize("miss", ["append time", "later", "deleted", "new topic"])
+def test_a_future_timestamp_holds_back_only_the_segments_behind_it(miss: str) -> None:
+    assert not is_accepted(*_future_timestamp(True, miss))
 
 
 def _share_poll(cluster: Cluster, **records: Any) -> Event:
@@ -392,22 +404,51 @@ written("KAFKA-21031")(lambda has_trigger: _spun("m", has_trigger))
 
 
 @written("KAFKA-20131")
-def _unknown_lag(has_trigger: bool) -> Failure:
+def _unknown_lag(has_trigger: bool, cause: str = "fault", after_us: int = 0) -> Failure:
     cluster, poll = Cluster(), {"group": "g", "consumer": "c", "records": {}, "paused": ["t-0"]}
+    cluster.header.update(Header(clients=[1001, 1002]))
+    cluster.now_us += 20_000_000
     _state(cluster, "joined", "classic")
     cluster.client("ok", "poll", None, {**poll, "lags": {"t-0": None if has_trigger else 1}})
+    cluster.now_us += after_us
+    if cause == "election":
+        cluster.change(leader=2)
+    elif cause:
+        cluster.fault("pause", {"nodes": [1002 if cause == "other client" else 1], "duration_us": 1})
     return cluster, at(cluster.client("ok", "poll", None, {**poll, "lags": {"t-0": None}}), "LagBecomesKnown", "t-0")
 
 
+@pytest.mark.parametrize(
+    ("cause", "after_us", "is_known"),
+    [
+        ("fault", 900_000, True),
+        ("fault", 1_100_000, False),
+        ("election", 0, True),
+        ("other client", 0, False),
+        ("", 0, False),
+    ],
+)
+def test_an_unknown_lag_needs_a_cause_for_its_first_request(cause: str, after_us: int, is_known: bool) -> None:
+    assert is_accepted(*_unknown_lag(True, cause, after_us), flaws=["KAFKA-20131"]) == is_known
+
+
 @written("KAFKA-21220")
-def _close_that_remains(has_trigger: bool) -> Failure:
-    cluster = Cluster()
-    cluster.header.update(Header(clients=[1001]))
+def _close_that_remains(has_trigger: bool, idle_us: int = 0, lasts_us: int = 0) -> Failure:
+    cluster, close = Cluster(), {"membership": "remain"}
+    cluster.header.update(Header(clients=[1001], consumer_properties={"max.poll.interval.ms": "2000"}))
     _state(cluster, "joined")
     _heartbeat(cluster, instance=None if has_trigger else "i")
-    return cluster, at(
-        cluster.client("info", "unsubscribe", "g", {"membership": "remain"}), "ConsumerClosesAsAsked", "g"
-    )
+    cluster.client("invoke", "poll", None, {"group": "g"})
+    cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {}})
+    cluster.now_us += idle_us
+    cluster.client("invoke", "unsubscribe", "g", close)
+    cluster.now_us += lasts_us
+    return cluster, at(cluster.client("info", "unsubscribe", "g", close), "ConsumerClosesAsAsked", "g")
+
+
+@pytest.mark.parametrize(("idle_us", "is_known"), [(2_000_000, True), (1_900_000, False)])
+def test_a_close_may_hang_only_after_the_poll_timer_has_expired(idle_us: int, is_known: bool) -> None:
+    assert is_accepted(*_close_that_remains(True, idle_us, lasts_us=5_500_000)) == is_known
 
 
 @written("KAFKA-21455")
