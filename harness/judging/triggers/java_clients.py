@@ -267,7 +267,10 @@ def _losses_after_buffered_records(history: History) -> Iterator[Sign]:
 
 
 def _has_poll_timer_expired(history: History, polls: Sequence[ev.Poll], time_us: int) -> bool:
-    """polls: a consumer's earlier ones, the latest first. Each resets the timer, unless it finds buffered records."""
+    """Whether max.poll.interval.ms has passed. Each poll resets the timer, unless it finds buffered records.
+
+    polls: the consumer's earlier ones, the latest first.
+    """
     reset_us = next((_began_us(history, poll) for poll in polls if not _found_buffered_records(history, poll)), 0)
     settings = {**history.header.properties, **history.header.consumer_properties}
     interval_us = 1_000 * float(settings.get("max.poll.interval.ms", _POLL_INTERVAL_MS))
