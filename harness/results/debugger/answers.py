@@ -67,9 +67,11 @@ class Answers:
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline
         if not isinstance(self._run, StoredRun):
-            more = (
-                "`logs` and `messages` show what" if self._run.header.virtual_time else "the run's folder logs has what"
-            )
+            header = self._run.header
+            if header.shows_server_state:
+                more = "`events` shows what"
+            else:
+                more = "`logs` and `messages` show what" if header.virtual_time else "the run's folder logs has what"
             self._printer.line(f"  {more} happened before this", hang=2)
             return
         if violation is not None:

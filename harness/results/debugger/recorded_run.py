@@ -1,4 +1,4 @@
-"""A stored run as its history shows it. That is all that the debugger has of a run on real servers."""
+"""A stored run as its history shows it. The debugger has no more of real servers, or of another version's model."""
 
 from collections.abc import Sequence
 from functools import lru_cache

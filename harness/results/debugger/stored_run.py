@@ -42,6 +42,14 @@ from fencepost.nemesis.core.faults import Fault
 _SLICE_US = 100_000
 
 
+class OtherModelError(InputError):
+    """Another version of the model has stored the run, and this version does not repeat it. why: a sentence."""
+
+    def __init__(self, message: str, why: str) -> None:
+        super().__init__(message)
+        self.why = why
+
+
 class StoredRun(RecordedRun):
     """A stored run that can be inspected at any time. `open_run` creates it.
 
@@ -81,20 +89,20 @@ class StoredRun(RecordedRun):
         except Exception as error:
             if model == SAME or isinstance(error, FencepostError):
                 raise
-            raise InputError(
-                f"{run_directory}: {SINCE[model]}, and this version cannot run it again: "
-                f"{type(error).__name__}: {error}"
-            ) from None
+            why = f"{SINCE[model]}, and this version cannot run it again"
+            raise OtherModelError(f"{run_directory}: {why}: {type(error).__name__}: {error}", why) from None
         self.end_us = execution.cluster.now_us
         difference = first_difference(history.events, list(self.events))
         # If the stored history was cut short, the replay may go on beyond its end.
         if difference is not None and (history.finished or difference < len(history.events)):
             self._blame_plugins(report, plugins)
-            why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
-            raise InputError(
-                f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
-                "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history"
+            change = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
+            why = f"{change}, and the replay differs from event {difference} on"
+            message = (
+                f"{run_directory}: {why}; `fencepost replay` shows the difference, and `fencepost replay --at 12.5s` "
+                "shows the cluster from the stored history"
             )
+            raise InputError(message) if model == SAME else OtherModelError(message, why)
         named = (index for violation in self.reported for index in violation.events)
         missing = [index for index in named if index >= len(self.events)]
         if missing:

@@ -51,18 +51,22 @@ def open_session(
     """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.results.debugger.recorded_run import RecordedRun
     from fencepost.harness.results.debugger.session import Session
-    from fencepost.harness.results.debugger.stored_run import open_run
+    from fencepost.harness.results.debugger.stored_run import OtherModelError, open_run
     from fencepost.harness.results.debugger.terminal import run_session
     from fencepost.harness.results.runs.replay import is_of_real_servers, is_of_whole_kafka
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.printer import Printer
 
     with ProgressDisplay() as watch:
-        run = (
-            RecordedRun(run_dir, watch)
-            if is_of_real_servers(run_dir)
-            else open_run(run_dir, watch, plugins, kafka_code)
-        )
+        try:
+            run = (
+                RecordedRun(run_dir, watch)
+                if is_of_real_servers(run_dir)
+                else open_run(run_dir, watch, plugins, kafka_code)
+            )
+        except OtherModelError as error:
+            run = RecordedRun(run_dir, watch)
+            run.notes.append(f"{error.why}, so the debugger shows only the stored history")
     reruns = None
     if is_of_whole_kafka(run_dir):
         from fencepost.harness.judging.reruns import WholeKafkaReruns

@@ -1,5 +1,6 @@
-"""`replay`, `replay --at` and `shrink` on runs that another version of the model stored."""
+"""`replay`, `replay --at`, `debug` and `shrink` on runs that another version of the model stored."""
 
+import io
 import json
 import shutil
 from collections.abc import Callable
@@ -137,3 +138,21 @@ def test_a_run_that_no_longer_fails_is_reported_in_one_line(
     assert (code, err.count("\n")) == (254, 1)
     assert "the model has changed since this run was stored" in err
     assert why in err
+
+
+@pytest.mark.parametrize("model", ["0123456789abcdef", None])
+def test_the_debugger_shows_the_history_of_another_model(
+    run_directory: Path, stored: Stored, command: Command, monkeypatch: pytest.MonkeyPatch, model: str | None
+) -> None:
+    monkeypatch.setattr("sys.stdin", io.StringIO("why\nshow orders-0\n"))
+    code, out, err = command("debug", stored(model, **OTHER_SEED))
+    results, words = read_json(run_directory / "results.json"), " ".join(out.split())
+    assert (code, err) == (0, "")
+    assert "so the debugger shows only the stored history" in words
+    assert f"{results['events']:,} events INVALID {results['violations'][0]['rule']}" in words
+    assert "`events` shows what happened before this orders-0 committed: " in words
+
+
+def test_the_debugger_refuses_a_changed_file_of_this_model(stored: Stored, command: Command) -> None:
+    code, _, err = command("debug", stored(PRESENT, **OTHER_SEED))
+    assert (code, "one of its files was changed after it was stored" in err) == (254, True)
