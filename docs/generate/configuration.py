@@ -57,6 +57,6 @@ def render() -> str:
         "properties are accepted and listed as not modelled.",
         "## Offset storage",
         "`--consumer-property` also sets properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "
-        "[where offsets are kept](../protocol/schedules-and-workloads.md#offsets-in-zookeeper). Up to 0.8.2, "
+        "[where offsets are kept](simulated-cluster.md#simulated-clients). Up to 0.8.2, "
         "`offsets.storage` was `zookeeper` by default, and `kafka` enabled dual commit by default.",
     )

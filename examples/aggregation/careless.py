@@ -1,4 +1,10 @@
-"""A service that publishes the balance of each account. The sums are in memory, so a restart begins at zero."""
+r"""A service that publishes the balance of each account. The sums are in memory, so a restart begins at zero.
+
+It needs confluent-kafka. In this folder:
+
+    fencepost exec --topic payments:2 --setup "python payments.py" --pipeline payments:balances \
+        --expect final --until-caught-up --schedule crash-after-commit -- python careless.py
+"""
 
 import os
 import time

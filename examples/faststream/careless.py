@@ -1,6 +1,10 @@
-"""A FastStream service that stores a shipment for each order. After a crash, some are missing or stored twice.
+r"""A FastStream service that stores a shipment for each order. After a crash, some are missing or stored twice.
 
 By default FastStream lets the client commit offsets in the background, whether or not the handler has finished.
+It needs aiokafka, aiosqlite and faststream. In this folder:
+
+    fencepost exec --virtual-time --runs 20 --until-failure --faults kill --topic orders:2 --feed orders:5/s \
+        --duration 5s --pipeline orders: --output-ids "python shipped.py" -- python careless.py
 """
 
 import asyncio

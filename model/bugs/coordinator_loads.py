@@ -69,11 +69,17 @@ BUGS: tuple[KnownBug, ...] = (
         "GROUP-ELECTED-TWICE",
         "kraft",
         "A group coordinator that is elected twice during one load serves an empty state. The end of the first load "
-        "activates the second, so consumers get no offsets or old ones.",
+        "activates the second, so consumers get no offsets or old ones, even with requireStable.",
         "CoordinatorRuntime.CoordinatorContext.load in 4.3.0; no JIRA found",
         ("CommittedOffsetReadable", "GroupStateMatchesLog", "StableOffsetFetch"),
         (GroupLoadOutlivesRole,),
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            read=("4.3.0",),
+            note="If they ignore the end of an outdated load, the classes of 4.3.0 pass in a simulation. "
+            "That patch was not tried on real servers.",
+        ),
         condition=Condition.REPLICATED_OFFSETS,
         harm="a coordinator that is elected twice in one load has no offsets, so consumers repeat or skip records",
         workaround=_SLOWLY,

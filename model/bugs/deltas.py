@@ -107,7 +107,8 @@ BUGS: tuple[KnownBug, ...] = (
         "REVIVED-SETTING",
         "kraft",
         "A restart revives a broker's last dynamic setting if it was removed after the latest snapshot. The broker "
-        "takes it from the snapshot, and the first publication visits only resources that still have settings.",
+        "takes it from the snapshot, and the first publication visits only resources that still have settings. "
+        "Any later change of that broker's settings ends the effect.",
         "DynamicBrokerConfig.readDynamicBrokerConfigsFromSnapshot in 4.3.0; no JIRA found",
         ("OnlyExpiredPrefixDeleted", "IndexMatchesSource"),
         (KeepsSnapshotsSettings,),
@@ -166,7 +167,8 @@ BUGS: tuple[KnownBug, ...] = (
         "MOVED-IN-SNAPSHOT",
         "kraft",
         "A broker that catches up by a snapshot keeps the replicas that were moved away. It goes on leading them in "
-        "their old epochs, and cannot host a new topic of the same name.",
+        "their old epochs, and cannot host a new topic of the same name, nor the other partitions of that delta. "
+        "According to the source, each snapshot cleans the metadata log once that has 100 MB.",
         "TopicsDelta.replay of a TopicRecord, and TopicDelta.localChanges, in 4.3.0; issue 1357 of AutoMQ",
         ("NoStrayReplica", "NoSupersededRole"),
         (ComparesSnapshotsWithNothing,),

@@ -154,16 +154,23 @@ BUGS: tuple[KnownBug, ...] = (
         "ELR-STALE-INDEX",
         "kraft",
         "A crashed broker cannot register, and each attempt makes the controller resign. The broker was an eligible "
-        "leader replica of a topic when min.insync.replicas was changed, and that topic was deleted later.",
+        "leader replica of a topic when min.insync.replicas was changed, and that topic was deleted later. "
+        "Standbys fail in the same way, until they restart from a snapshot that is newer than the change.",
         "ReplicationControlManager.removeTopicElrs and handleBrokerShutdown",
         ("EventuallyUnfenced", "NoNeedlessDisruption"),
         (KeepsClearedReplicas,),
         also=("IsrEventuallyConverges", "EventuallyLeaderElected", "NoStrayReplica", "NoServerFault"),
         kafka_config=_ELR,
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.0",)),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            read=("4.0",),
+            note="If removeTopicElrs updates brokersToElrs, the classes of 4.3.0 pass in a simulation. "
+            "That patch was not tried on real servers.",
+        ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a crashed broker cannot return after min.insync.replicas was changed and a topic deleted",
-        workaround="change it only while no partition is below it",
+        workaround="change min.insync.replicas only while no partition is below it",
         stake=Stake.SERVICE,
         trigger="A registration gets UNKNOWN_SERVER_ERROR after the broker was cleared from the eligible leader "
         "replicas of a topic that is now deleted. It concerns that broker until it registers.",
@@ -186,6 +193,7 @@ BUGS: tuple[KnownBug, ...] = (
             ticket="KAFKA-21266",
             merged=("trunk",),
             fix_tried_on="4.4.0",
+            note="With that fix, the partition is offline for longer.",
         ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",

@@ -103,7 +103,8 @@ BUGS: tuple[KnownBug, ...] = (
         "kraft",
         "A restarted broker fetches with broker epoch -1, which passes the checks of KIP-903. If the leader's "
         "proposal is delayed, and the follower loses power meanwhile, it joins the ISR without its records, and can "
-        "be elected.",
+        "be elected. Or it joins with them, and its registration then reports the earlier unclean shutdown, so it is "
+        "no longer eligible. A leader that has lost those records meanwhile is elected again.",
         "ReplicationControlManager.ineligibleReplicasForIsr and Partition.isBrokerEpochIsrEligible in 4.3.0; no pull "
         "request found, JIRA was not searched",
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),

@@ -51,7 +51,7 @@ BUGS: tuple[KnownBug, ...] = (
         "kraft",
         "A broker stays eligible to lead after its failed directory was taken out of log.dirs. Its other directories "
         "have clean-shutdown files, so its restart counts as clean. It is elected with an empty log, and the intact "
-        "replicas truncate theirs.",
+        "replicas truncate theirs. Our schedule has a separate metadata.log.dir.",
         "LogManager.shutdown and readBrokerEpochFromCleanShutdownFiles in 4.3.0; no JIRA found",
         ("LeaderCompleteness", "NoAckedRecordLost"),
         (TrustsRemainingDirectories,),
@@ -149,7 +149,10 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("NoUnexplainedExit", "NoServerFault", "LeaderCandidateCompleteness"),
         releases=Affected(
-            first="3.9", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
+            first="3.9",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            note="Earlier releases were not tried. The cause is from reading the source.",
         ),
         feature="several log.dirs",
         found_by=Origin.CAMPAIGN,
@@ -231,7 +234,7 @@ BUGS: tuple[KnownBug, ...] = (
         "any",
         "A deposed leader truncates only to the new leader's log start offset, if DeleteRecords has moved that past "
         "the point where their logs diverge. If that offset is inside a batch, the follower cannot append the batch, "
-        "and marks the partition as failed.",
+        "and marks the partition as failed. A new leader epoch does not help.",
         "LeaderEpochFileCache.endOffsetFor and Partition.appendRecordsToFollowerOrFutureReplica in 4.3.0; related "
         "to KAFKA-6975, JIRA was not searched",
         (),

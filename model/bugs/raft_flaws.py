@@ -204,7 +204,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.2",
             seen=("4.2.0", "4.3.0", "4.4.0"),
-            note="Earlier controllers give the same answer, but their brokers recover after the fetch timeout.",
+            note="Earlier controllers give the same answer, but before KAFKA-19354 their brokers recover after the "
+            "fetch timeout. According to the source, voters and dynamic quorums recover too.",
             ticket="KAFKA-21908",
             merged=("trunk",),
         ),

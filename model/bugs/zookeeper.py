@@ -127,10 +127,16 @@ BUGS: tuple[KnownBug, ...] = (
         ("ZkLogMatching", "ZkTotalOrder"),
         (SnapshotsUncommitted,),
         also=("ControllerAvailability", "ControllerBoundedTime"),
-        releases=Affected(first="3.4", seen=("3.8.4", "3.9.4"), product=Product.ZOOKEEPER),
+        releases=Affected(
+            first="3.4",
+            seen=("3.8.4", "3.9.4"),
+            product=Product.ZOOKEEPER,
+            note="No controller epoch had two controllers. What happens if that server later leads was not tested.",
+        ),
         condition=Condition.ENSEMBLE,
         harm="a ZooKeeper server has other znodes than the rest, for good",
-        workaround="if a server logs a digest mismatch, stop it and remove its snapshots and logs",
+        workaround="if a server logs a digest mismatch, stop it while the others are healthy, and remove its "
+        "snapshots and logs",
         stake=Stake.METADATA,
     ),
     KnownBug(
