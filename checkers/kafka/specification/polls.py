@@ -60,6 +60,8 @@ class Polls:
         self._assignments: dict[Offset, Event | None] = {}
         #: By group and partition, the offset after the furthest record that any member has returned.
         self._polled: dict[Offset, int] = {}
+        #: By group and partition, the latest poll that has returned records.
+        self._latest_polls: dict[Offset, Event] = {}
         #: Where a transaction has left the position unknown.
         self._unknown: set[Offset] = set()
         #: By client and group, its first operation. By client and offset, the consumer that last got the partition.
@@ -150,6 +152,7 @@ class Polls:
         for partition, records in polled.items():
             of_group = Offset(group, partition)
             self._polled[of_group] = max(self._polled.get(of_group, 0), records[-1][0] + 1)
+            self._latest_polls[of_group] = answer
             if isinstance(answer, ev.Poll):
                 own = Offset(group, partition, answer.consumer or str(call.client))
                 self._note_start(own, records[0], call)
@@ -248,7 +251,9 @@ class Polls:
 
     def _note_idle(self, call: ClientCall[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
         offsets = {
-            own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
+            own: position.offset
+            for own, position in self._positions.items()
+            if (own.consumer, own.group) == (consumer, group) and not self._has_changed_owner(own, position)
         }
         named = call.answer.partitions or call.answer.assigned
         # For a simulated consumer without a listener, only a poll shows that it has given up a partition.
@@ -267,6 +272,13 @@ class Polls:
                 is_own and not has_moved and any(offset < self._end_before(own.key, call.asked) for offset in waiting)
             )
             self.idle[own].append((call, is_behind))
+
+    def _has_changed_owner(self, own: Offset, position: Position) -> bool:
+        """Whether a consumer that does not report its rebalances has lost a partition since it had this position.
+
+        Another member's records show that. If the consumer gets the partition back, it begins at the group's offset.
+        """
+        return own not in self._assignments and position.ended < self._latest_polls[Offset(own.group, own.key)]
 
     def _furthest_start(self, own: Offset, poll: Event) -> int | None:
         """Return the highest offset at which a consumer without a position can have begun, if the history shows it."""

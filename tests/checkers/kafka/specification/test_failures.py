@@ -165,3 +165,21 @@ def test_an_admin_may_ask_a_former_leader_once_and_give_up_at_once(
         history.write(INVOKE, "delete-records", KEY, {"offset": 0})
         history.recorder.client(ended_us, INFO, "delete-records", 0, KEY, {"offset": 0}, "TIMED_OUT")
     assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("by_other", "expected"), [("bc", []), ("b", LASTING), ("", LASTING)])
+def test_records_that_another_member_has_polled_wait_for_nobody(by_other: str, expected: list[str]) -> None:
+    history = started()
+
+    def poll(process: int, records: str) -> None:
+        polled = {KEY: [["abc".index(record), record] for record in records]} if records else {}
+        history.ask("poll", None, {"group": "g"}, {"records": polled, "assigned": [KEY]}, process)
+
+    for offset, record in enumerate("abc"):
+        history.produce(record, offset)
+    poll(0, "a")
+    poll(1, by_other)
+    for _ in range(40):
+        poll(0, "")
+    history.final(*"abc")
+    assert rules(history) == expected
