@@ -50,20 +50,21 @@ BUGS: tuple[KnownBug, ...] = (
     ),
     KnownBug(
         "PATTERN-KEEPS-TOPICS",
-        "kraft",
+        "any",
         "A Java consumer that changes its `Pattern` returns records of topics that no longer match. The fix of "
-        "KAFKA-19356 covers only subscriptions by name.",
+        "KAFKA-19356 covers only subscriptions by name. A classic consumer does so only while it waits for the "
+        "metadata that it needs to rejoin.",
         "SubscriptionState.isFetchableAndSubscribed; no fix was found in Kafka's history",
         (),
         (),
         also=("NoRecordAfterRevocation",),
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", product=Product.CLIENT),
-        condition=Condition.CONSUMER_PROTOCOL,
+        releases=Affected(first="3.9", seen=("4.4.0",), caveat="only in virtual time", product=Product.CLIENT),
+        feature="a consumer that changes its pattern",
         harm="an application gets records of a topic that it has given up",
         stake=Stake.DELIVERY,
         workaround="unsubscribe before the change",
-        trigger="A consumer of the consumer protocol has a pattern. It concerns a poll that returns a partition which "
-        "the consumer still owns, but whose topic does not match.",
+        trigger="A consumer has a pattern. It concerns a poll that returns a partition which the consumer still owns, "
+        "but whose topic does not match. For a classic consumer, a fault must have acted since the change.",
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(

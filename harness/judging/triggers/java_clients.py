@@ -90,7 +90,10 @@ def _subscriptions_after_denials(history: History) -> Iterator[Sign]:
 def _polls_of_former_patterns(history: History) -> Iterator[Sign]:
     for poll in (poll for poll in history.all(ev.Poll) if poll.type == OK):
         state = _state_of(history, poll.consumer, poll)
-        if state is None or not state.by_pattern or state.protocol != "consumer":
+        if state is None or not state.by_pattern:
+            continue
+        # A classic consumer gives up its partitions in its next poll, unless the response with metadata is late.
+        if state.protocol == "classic" and not _has_met_fault(history, state.node, Span(state.time_us, poll.time_us)):
             continue
         for key in (key for key in poll.records if topic_of(key) not in state.topics):
             if key in _consumers_at(history, poll)[state.consumer].owned:
@@ -151,12 +154,8 @@ def _may_have_lost_end_offset(history: History, poll: ev.Poll, client: int, key:
     """
     born = next(state for state in history.all(ev.ConsumerState, node=client) if state.consumer == poll.consumer)
     life = Span(born.time_us - _SPREAD_US, poll.time_us + HANDLING_US)
-    others = {*history.header.clients} - {client}
-    for fault in history.all(ev.Injected):
-        is_active = fault.remains or life.from_us <= fault.time_us + fault.duration_us
-        is_elsewhere = bool(fault.nodes) and others.issuperset(fault.nodes)
-        if fault.error is None and fault.time_us <= life.until_us and is_active and not is_elsewhere:
-            return True
+    if _has_met_fault(history, client, life):
+        return True
     elections = (
         update.event
         for updates in history.metadata.updates.values()
@@ -169,6 +168,17 @@ def _may_have_lost_end_offset(history: History, poll: ev.Poll, client: int, key:
     own = (other for other in busy if _client_of(history, other) == client)
     is_denied = any(acl.key in (f"topic:{topic_of(key)}", "topic:*") for acl in history.all(ev.CreateAcl) if acl < poll)
     return is_denied or any(life.has(cause.time_us) for cause in chain(elections, stops, own))
+
+
+def _has_met_fault(history: History, client: int, span: Span) -> bool:
+    """Whether a fault was in effect during a span, unless it hit only other clients."""
+    others = {*history.header.clients} - {client}
+    for fault in history.all(ev.Injected):
+        is_active = fault.remains or span.from_us <= fault.time_us + fault.duration_us
+        is_elsewhere = bool(fault.nodes) and others.issuperset(fault.nodes)
+        if fault.error is None and fault.time_us <= span.until_us and is_active and not is_elsewhere:
+            return True
+    return False
 
 
 def _is_news_to(born: ev.ConsumerState, update: Update) -> bool:

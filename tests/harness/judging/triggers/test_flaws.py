@@ -537,12 +537,20 @@ def _unsubscribed_after_denial(has_trigger: bool) -> Failure:
 
 
 @written("PATTERN-KEEPS-TOPICS")
-def _polled_former_pattern(has_trigger: bool) -> Failure:
+def _polled_former_pattern(has_trigger: bool, protocol: str = "consumer", fault_us: int = 0) -> Failure:
     cluster = Cluster()
     _callback(cluster, "assigned")
-    _state(cluster, "joined", topics=["u"], by_pattern=has_trigger)
+    if fault_us:
+        cluster.fault("pause", {"nodes": [1], "duration_us": fault_us})
+    cluster.now_us += 1_000_000
+    _state(cluster, "joined", protocol, topics=["u"], by_pattern=has_trigger)
     poll = cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {"t-0": [[0, "a"]]}})
     return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
+
+
+@pytest.mark.parametrize(("fault_us", "is_known"), [(0, False), (900_000, False), (1_100_000, True)])
+def test_a_classic_consumer_keeps_its_former_pattern_only_during_a_fault(fault_us: int, is_known: bool) -> None:
+    assert is_accepted(*_polled_former_pattern(True, "classic", fault_us), flaws=["PATTERN-KEEPS-TOPICS"]) == is_known
 
 
 @written("KAFKA-21629")
