@@ -9,12 +9,14 @@ from dataclasses import replace
 import pytest
 from suite.prerequisites import providing
 
-from fencepost import run
+from fencepost import RunResult, run
 from fencepost.checkers.core.claims import INVARIANTS, Status
+from fencepost.checkers.core.findings import Violation
 from fencepost.harness.engines.kafka.jvms import close_kept_jvm
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.options.planning import Purpose, plan_run
+from fencepost.model.bugs.catalogue import all_entries
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 KRAFT = SimulationOptions(mode="kraft", kafka_version="4.4.0", as_released=True, duration=8_000_000)
@@ -49,7 +51,7 @@ SCHEDULES: dict[str, tuple[SimulationOptions, *tuple[str, ...]]] = {
     "zk-one-copy-wiped": (replace(ZK, broker_property=ONE_COPY), "wiped-disk leader orders-0 at 4s for 3s"),
     "zk-all-without-power": (ZK, "power-loss servers at 5s for 500ms"),
 }
-DIFFERENT = {"one-copy-wiped", "zk-one-copy-wiped", "zk-killed-zookeeper-leader"}
+DIFFERENT = {"zk-one-copy-wiped", "zk-killed-zookeeper-leader"}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -58,12 +60,19 @@ def _shared_jvm() -> Iterator[None]:
     close_kept_jvm()
 
 
+def is_beyond_model(violation: Violation, result: RunResult) -> bool:
+    standing = result.account.standings.get(violation.identity)
+    return bool(standing and standing.is_known) and not any(all_entries()[flaw].rules for flaw in standing.causes)
+
+
 def outcome(options: SimulationOptions) -> tuple[str, set[str]]:
-    """Return the verdict, and the invariants that are broken."""
+    """Return the verdict, and the invariants that are broken, except by flaws that the model does not have."""
     result = run(plan_run(1, options, Purpose.RUN).spec)
-    return result.verdict, {
-        claim.kind for claim in result.claims if claim.kind in INVARIANTS and claim.status == Status.VIOLATED
-    }
+    violations = (violation for checked in result.results for violation in checked.violations)
+    broken = {violation.rule for violation in violations if not is_beyond_model(violation, result)}
+    violated = [claim for claim in result.claims if claim.kind in INVARIANTS and claim.status == Status.VIOLATED]
+    verdict = "valid" if result.verdict == "invalid" and not broken else result.verdict
+    return verdict, {claim.kind for claim in violated if broken & {*claim.rules, *claim.refuted_by}}
 
 
 @pytest.mark.parametrize("name", SCHEDULES)

@@ -27,13 +27,14 @@ def replace_in(file: Path, old: str, new: str) -> None:
 
 
 def built(example: str, tmp_path: Path, streams: str | None = None, starters: Sequence[str] = ()) -> Path:
-    """Build a copy of an example. With a release of Kafka Streams, it also gets the programs of these tests.
+    """Build a copy of an example. With a release of Kafka Streams, it gets the programs of these tests instead.
 
     starters: further ones of Spring Boot.
     """
     folder = Path(shutil.copytree(ROOT / "examples" / example, tmp_path / example))
     if streams is not None:
-        shutil.copytree(Path(__file__).with_name("java_programs"), folder / "src/main/java", dirs_exist_ok=True)
+        shutil.rmtree(folder / "src/main/java")  # the example needs a newer release
+        shutil.copytree(Path(__file__).with_name("java_programs"), folder / "src/main/java")
         replace_in(folder / "pom.xml", "<version>4.4.0</version>", f"<version>{streams}</version>")
     if starters:
         added = "".join(f"<dependency>{_BOOT}<artifactId>{name}</artifactId></dependency>" for name in starters)

@@ -37,10 +37,11 @@ _CREATION = {
     "replication_factor": 3,
     "configs": {},
 }
+#: It comes when a migration has settled, because a broker's ACLs may be stale before that.
 _DENIED_WRITE = [
     {**_CREATION, "key": "orders"},
     {
-        "at_us": 25_000_000,
+        "at_us": 40_000_000,
         "client": 0,
         "f": "create-acl",
         "key": "topic:orders",
@@ -49,7 +50,7 @@ _DENIED_WRITE = [
         "permission": "DENY",
     },
     {
-        "at_us": 28_000_000,
+        "at_us": 43_000_000,
         "client": 1,
         "f": "produce",
         "topic": "orders",
@@ -314,14 +315,14 @@ MISTAKES = [
         "AclEnforced DenialEnforced",
         returns("broker.authorizer:Authorizer.is_allowed", True),
         faults=[],
-        duration_us=30_000_000,
+        duration_us=45_000_000,
         workload=_DENIED_WRITE,
     ),
     Mistake(
         "AclsConsulted",
         returns("broker.authorizer:Authorizer.authorise", True),
         faults=[],
-        duration_us=30_000_000,
+        duration_us=45_000_000,
         workload=_DENIED_WRITE,
     ),
     Mistake(
