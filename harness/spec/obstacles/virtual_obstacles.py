@@ -96,7 +96,7 @@ _FIELDS = {
     "delete-topic": ("key",),
     "describe-topics": (),
     "describe-config": ("key",),
-    "alter-config": ("key", "name", "value"),
+    "alter-config": ("key", "name", "value", "as_client"),
     "alter-group-config": ("key", "name", "value"),
     "alter-broker-config": ("key", "name", "value"),
     "elect-leader": ("key", "election_type"),
