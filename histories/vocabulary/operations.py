@@ -135,6 +135,11 @@ class CommitOffsets(OffsetWrite, f="commit-offsets"):
     refused: Mapping[str, str] = EMPTY
     zxids: Mapping[str, int] | None = None
 
+    @property
+    def is_of_outsider(self) -> bool:
+        """Whether its sender does not claim to be a member, as with an operator's reset of the offsets."""
+        return (self.member, self.generation) == ("", -1)
+
 
 class OffsetFetch(KeyedOperation, key="group"):
     """An operation that reads a group's committed offsets."""

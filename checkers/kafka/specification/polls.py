@@ -253,7 +253,8 @@ class Polls:
         offsets = {
             own: position.offset
             for own, position in self._positions.items()
-            if (own.consumer, own.group) == (consumer, group) and not self._has_changed_owner(own, position)
+            if (own.consumer, own.group) == (consumer, group)
+            and (has_records or not self._has_lost_partition(own, position, call.answer))
         }
         named = call.answer.partitions or call.answer.assigned
         # For a simulated consumer without a listener, only a poll shows that it has given up a partition.
@@ -273,12 +274,25 @@ class Polls:
             )
             self.idle[own].append((call, is_behind))
 
-    def _has_changed_owner(self, own: Offset, position: Position) -> bool:
+    def _has_lost_partition(self, own: Offset, position: Position, poll: Event) -> bool:
         """Whether a consumer that does not report its rebalances has lost a partition since it had this position.
 
-        Another member's records show that. If the consumer gets the partition back, it begins at the group's offset.
+        Another member's records show that. So does an outsider's commit, which only an empty group accepts. If the
+        consumer gets the partition back, it begins at the group's offset.
         """
-        return own not in self._assignments and position.ended < self._latest_polls[Offset(own.group, own.key)]
+        return own not in self._assignments and (
+            position.ended < self._latest_polls[Offset(own.group, own.key)]
+            or any(position.ended < commit < poll for commit in self._outsiders_commits[own.group])
+        )
+
+    @cached_property
+    def _outsiders_commits(self) -> dict[str, list[Event]]:
+        """By group, the invocations of those that can have taken effect."""
+        commits: dict[str, list[Event]] = defaultdict(list)
+        for call in self._state.calls.of(ev.CommitOffsets):
+            if call.asked.is_of_outsider and not call.has_failed:
+                commits[call.asked.key].append(call.asked)
+        return commits
 
     def _furthest_start(self, own: Offset, poll: Event) -> int | None:
         """Return the highest offset at which a consumer without a position can have begun, if the history shows it."""

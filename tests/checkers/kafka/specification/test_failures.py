@@ -183,3 +183,16 @@ def test_records_that_another_member_has_polled_wait_for_nobody(by_other: str, e
         poll(0, "")
     history.final(*"abc")
     assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("offset", "expected"), [(3, []), (2, LASTING)])
+def test_records_that_an_operator_has_skipped_wait_for_nobody(offset: int, expected: list[str]) -> None:
+    history = started()
+    for position, record in enumerate("abc"):
+        history.produce(record, position)
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "a"]]}}, 0)
+    history.ask("commit-offsets", "g", {"offsets": {KEY: offset}, "member": "", "generation": -1}, {}, 1)
+    for _ in range(40):
+        history.ask("poll", None, {"group": "g"}, {"records": {}, "assigned": [KEY]}, 0)
+    history.final(*"abc")
+    assert rules(history) == expected
