@@ -18,7 +18,9 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.spans import ALWAYS, Span, overlapping
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.workload import AskedEntry
 
 type Call = ClientCall[ev.KafkaOperation]
@@ -58,7 +60,7 @@ def has_taken_place(calls: Sequence[Call]) -> bool:
     has_lost_answer = False
     for call in calls:
         error = call.answer.error
-        if (call.is_ok and not _has_changed_nothing(call.answer)) or error in _OF_FENCING:
+        if (call.is_ok and not _has_changed_nothing(call.answer)) or _is_fenced(call):
             return True
         # The cluster is in the state that was asked for.
         has_lost_answer |= call.answer.open_attempts > 1 or (error in SILENCE and call.may_act_later)
@@ -72,7 +74,9 @@ def has_met_fault(calls: Sequence[Call], state: SharedState) -> bool:
     for call in calls:
         span = Span(call.asked.time_us, ALWAYS.until_us) if call.answer.type == INVOKE else call.span
         is_wrong = is_refusal(call.answer.error) or call.answer.error in _OF_WRONG_REQUESTS
-        if not (call.is_ok or is_wrong) and overlapping(span, state.disturbances.of_faults(call.client)):
+        if call.is_ok or is_wrong or _names_missing_topic(call, state):
+            continue
+        if overlapping(span, state.disturbances.of_faults(call.client)):
             return True
     return False
 
@@ -85,6 +89,28 @@ def outcome_words(entry: AskedEntry, calls: Sequence[Call]) -> str:
     if last.is_ok:
         return "changed nothing"
     return f"failed with {last.answer.error}" if last.answer.error else "got no response"
+
+
+def _is_fenced(call: Call) -> bool:
+    """An outsider's commit gets such an error too if the group has members, although nobody has replaced its client."""
+    is_of_outsider = isinstance(call.asked, ev.CommitOffsets) and call.asked.is_of_outsider
+    return call.answer.error in _OF_FENCING and not is_of_outsider
+
+
+def _names_missing_topic(call: Call, state: SharedState) -> bool:
+    """Whether a request was refused for a topic that nobody has tried to create, such as a misspelt one."""
+    if call.answer.error != "UNKNOWN_TOPIC_OR_PARTITION":
+        return False
+    match call.asked:
+        case ev.Reassign() | ev.ElectLeader() | ev.DeleteRecords():
+            topics = {topic_of(call.asked.key)}
+        case ev.TopicChange() | ev.AlterConfig():
+            topics = {call.asked.key}
+        case ev.CommitOffsets():
+            topics = set(map(topic_of, call.asked.offsets or ()))
+        case _:
+            return False
+    return bool(topics.difference(INTERNAL_TOPICS, (creation.asked.key for creation in state.calls.of(ev.CreateTopic))))
 
 
 def _has_changed_nothing(answer: ev.KafkaOperation) -> bool:

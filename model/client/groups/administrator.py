@@ -6,7 +6,7 @@ the admin principal.
 
 from typing import Any
 
-from fencepost.histories.event import FAIL, OK
+from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import COMMIT, GROUP_DELETION
 from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.groups.membership import NO_GENERATION
@@ -26,7 +26,7 @@ from fencepost.model.protocol.consumer_group import (
 class GroupAdministrator:
     """Runs `delete-group` {group}, `delete-offsets` {group, partitions} and `commit-offsets` {group, offsets}.
 
-    `offsets` is a list of [topic, partition, offset]. They are all of one topic, and may have a `retention_us`.
+    `offsets` is a list of [topic, partition, offset]. They may have a `retention_us`.
     """
 
     def __init__(self, client: ClientProcess) -> None:
@@ -102,7 +102,9 @@ class GroupAdministrator:
         elif isinstance(response, DescribeGroupResponse):
             client.complete(operation, OK, _description(response))
         elif isinstance(response, messages.OffsetCommitResponse) and response.refused:
-            client.complete(operation, FAIL, None, next(iter(response.refused.values())))
+            # The coordinator has committed the offsets of the other topics, so the error does not mean "no effect".
+            is_partial = any(topic not in response.refused for topic, _, _ in operation.data.offsets)
+            client.complete(operation, INFO if is_partial else FAIL, None, next(iter(response.refused.values())))
         else:
             record = {"record_offset": response.record_offset, "partition": response.partition}
             client.complete(

@@ -42,6 +42,7 @@ def checked(history: ServedHistory) -> Result:
         ("create-topic", ["TOPIC_ALREADY_EXISTS"], {}, "failed with TOPIC_ALREADY_EXISTS"),
         ("create-topic", ["TIMED_OUT", "TOPIC_ALREADY_EXISTS"], {"unanswered": 1}, None),
         ("commit-offsets", ["ILLEGAL_GENERATION"], {}, None),
+        ("commit-offsets", ["UNKNOWN_MEMBER_ID"], {"member": "", "generation": -1}, "failed with UNKNOWN_MEMBER_ID"),
         ("commit-offsets", [], {}, "was skipped, because its consumer had nothing to commit"),
     ],
 )
@@ -79,6 +80,15 @@ def test_a_failure_that_a_fault_explains_is_only_noted(node: int, second: int, e
     assert [note.endswith(f"{error} during a fault") for note in result.notes] == [is_explained]
 
 
+@pytest.mark.parametrize("topic", ["orders", "ordres"])
+@pytest.mark.parametrize("f", ["alter-config", "delete-topic", "reassign", "commit-offsets"])
+def test_no_fault_explains_a_misspelt_topic(f: str, topic: str) -> None:
+    key = {"reassign": f"{topic}-0", "commit-offsets": "workers"}.get(f, topic)
+    value = {"entry": 0, "offsets": {f"{topic}-0": 1}} if f == "commit-offsets" else {"entry": 0}
+    history = with_entries(f).suffers("pause", 11, 1).asks(f, key, value, "UNKNOWN_TOPIC_OR_PARTITION")
+    assert len(checked(history).gaps) == (topic == "ordres")
+
+
 @pytest.mark.parametrize(
     ("fields", "asks_each", "entries"),
     [({}, True, [1, 1]), ({"asked": False}, True, []), ({}, False, []), ({"asked": True}, False, [1, 1])],
@@ -114,3 +124,17 @@ def test_the_model_reports_a_refused_or_skipped_operation(operation: dict[str, A
     result = run(spec.with_operations(sorted(spec.operations, key=lambda operation: operation.at_us)))
     assert result.verdict == ("unknown" if words else "valid"), result.gaps
     assert [words in gap.message for gap in result.gaps] == [True] * bool(words)
+
+
+@pytest.mark.parametrize(("topics", "type_"), [(["orders", "ordres"], "info"), (["ordres"], "fail")])
+def test_a_partly_refused_commit_is_unknown_and_breaks_no_rule(topics: list[str], type_: str) -> None:
+    group = {"client": 0, "group": "billing"}
+    workload = [
+        CREATION | {"replication_factor": 3, "configs": {}},
+        WRITE | {"idempotent": False},
+        group | {"at": "2s", "f": "commit-offsets", "offsets": [[topic, 0, 1] for topic in topics]},
+        group | {"at": "3s", "f": "fetch-offsets", "partitions": ["orders-0"]},
+    ]
+    result = run(scenario_from_data({"duration": "4s", "faults": [], "workload": workload}, [], "the test"))
+    assert [event.type for event in result.events if event.f == "commit-offsets"] == ["invoke", type_]
+    assert result.verdict == "unknown"
