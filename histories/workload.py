@@ -208,6 +208,11 @@ class Op(_GivenFields):
         return bool(self.protocol or self.assignor) or self.auto_commit is not None
 
     @property
+    def is_hand_written(self) -> bool:
+        """Whether the user relies on it, together with the others of its kind or as an entry of its own."""
+        return bool(self.asked) or self.entry is not None
+
+    @property
     def java_calls(self) -> list[str]:
         """Those of `JAVA_CALLS` that it uses."""
         return [name for name in JAVA_CALLS if getattr(self, name) not in (getattr(Op, name), [])]

@@ -62,7 +62,7 @@ def with_typed_options(
     if _changed(stored.producer_properties, spec.producer_properties, "transactional.id") and kind == PLAIN:
         kind = options.workload_kind or TRANSACTIONS
     has_topics = configuration.described is not None and bool(configuration.described.topics)
-    is_written = any(operation.asked for operation in stored.operations)
+    is_written = any(operation.is_hand_written for operation in stored.operations)
     is_replaced = is_written and bool(options.workload_kind)
     if not (is_replaced or kind != kind_of_workload(stored) or has_topics or _needs_other_operations(stored, spec)):
         return _with_fitting_operations(stored, spec)

@@ -227,7 +227,9 @@ class ClusterRun:
             self._count(_FAULTS, None)
         elif self.expects_faults or result.spec.schedule:
             self._count(_FAULTS, NO_FAULT_INJECTED.message if result.spec.schedule else _EMPTY)
-        if result.header.asked_operations:  # hand-written ones, which must achieve something
+        if (
+            result.header.asked_operations or result.header.asked_entries
+        ):  # hand-written ones, which must achieve something
             idle = [gap.message for gap in result.gaps if gap.kind == GapKind.IDLE_WORKLOAD]
             self._count(_OPERATIONS, idle[0] if idle else None)
         return True

@@ -238,7 +238,7 @@ def written_part(spec: RunSpec, has_written_workload: bool) -> RunSpec:
     if (
         spec.workload is not None
         and not has_written_workload
-        and not any(operation.asked for operation in spec.operations)
+        and not any(operation.is_hand_written for operation in spec.operations)
     ):
         spec = spec.with_operations([])
     if spec.faults is None:

@@ -170,3 +170,11 @@ def test_what_no_longer_fits_is_refused(tmp_path: Path, line: str, option: str, 
     stored(line)
     with pytest.raises(InputError, match=why):
         repeated(tmp_path, line, option)
+
+
+def test_written_administration_without_any_produce_is_not_replaced(tmp_path: Path) -> None:
+    creation = {"client": 0, "f": "create-topic", "key": "t", "partitions": 1, "replication_factor": 1, "configs": {}}
+    schedule = tmp_path / "schedule.json"
+    schedule.write_text(json.dumps({"duration": "3s", "faults": [], "workload": [creation]}))
+    with pytest.raises(InputError, match="hand-written operations cannot follow"):
+        repeated(tmp_path, f"--schedule={schedule}", "--duration=40s")

@@ -156,6 +156,11 @@ from fencepost.testing import ClusterMachine
 @given(st.integers(5, 9))
 def test_missing(cluster, partition): cluster.run([], [{**WRITE, "partition": partition}]).assert_valid()
 
+@settings(max_examples=2)
+@given(st.integers(0, 1))
+def test_misspelt(cluster, client):
+    cluster.run([], [{"at": "2s", "client": client, "f": "delete-topic", "key": "ordres"}]).assert_valid()
+
 class Short(ClusterMachine):
     def teardown(self):
         super().teardown()
@@ -169,7 +174,7 @@ TestShort.settings = settings(max_examples=1, stateful_step_count=1)
 @pytest.mark.soak
 def test_the_examples_of_a_hypothesis_test_are_added_up(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\n{TESTS}", "-vs", "-W", "default::UserWarning").stdout
-    assert re.findall(r"FAILED \S+::(\w+)", output) == ["test_missing"], output
+    assert re.findall(r"FAILED \S+::(\w+)", output) == ["test_missing", "test_misspelt"], output
     assert "injected 1" in output
 
 
