@@ -21,7 +21,7 @@ from fencepost.harness.judging.triggers.history import (
     time_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import topic_of
 
@@ -144,12 +144,21 @@ def _overwritten_settings(history: History) -> Iterator[Sign]:
     last: dict[tuple[str, str], int] = {}
     records = (record for record in history.records("ConfigRecord") if record.fields["resource_type"] == "topic")
     for (event, topic), together in groupby(records, lambda record: (record.event, record.fields["resource_name"])):
-        names = [record.fields["name"] for record in together]
+        values = {record.fields["name"]: record.fields["value"] for record in together}
         calls = [call for call in history.earlier(event.index, ev.AlterConfig, key=topic) if call.type == INVOKE]
-        asked = {call.name: call.index for call in reversed(calls) if call.name in names}
-        if any(last.get((topic, name), -1) > index for own, index in asked.items() for name in names if name != own):
+        writers = [
+            call for call in calls if (call.name, call.value_) in values.items() and _is_open(history, call, event)
+        ]
+        if any(last.get((topic, name), -1) > call.index for call in writers for name in values if name != call.name):
             yield Sign(event, "ZK-LOST-SETTING", topic)
-        last |= {(topic, name): event.index for name in names}
+        last |= {(topic, name): event.index for name in values}
+
+
+def _is_open(history: History, call: ev.AlterConfig, write: Event) -> bool:
+    """Whether a request can still have caused a write. The history can show the write just after the response."""
+    ends = history.later(call.index, ev.AlterConfig, key=call.key)
+    end = next((end for end in ends if end.process == call.process), None)
+    return end is None or end.type == INFO or end.may_act_later or write.time_us <= end.time_us + HANDLING_US
 
 
 def _snapshot_end(history: History, start: ev.NodeStarted) -> int:

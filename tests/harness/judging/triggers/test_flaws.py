@@ -553,6 +553,24 @@ def test_a_classic_consumer_keeps_its_former_pattern_only_during_a_fault(fault_u
     assert is_accepted(*_polled_former_pattern(True, "classic", fault_us), flaws=["PATTERN-KEEPS-TOPICS"]) == is_known
 
 
+@pytest.mark.parametrize(
+    ("value", "after_us", "is_known"), [("1", 900_000, True), ("1", 1_100_000, False), (None, 900_000, False)]
+)
+def test_only_an_open_request_for_that_value_overwrites_a_setting(
+    value: str | None, after_us: int, is_known: bool
+) -> None:
+    def setting(name: str, value: str | None) -> Record:
+        return "ConfigRecord", {"resource_type": "topic", "resource_name": "t", "name": name, "value": value}
+
+    cluster, change = Cluster(), {"name": "flush.ms", "value": "1"}
+    cluster.client("invoke", "alter-config", "t", change)
+    cluster.commit(setting("retention.ms", "2"))
+    cluster.client("ok", "alter-config", "t", change)
+    cluster.now_us += after_us
+    write = cluster.commit(setting("flush.ms", value), setting("retention.ms", None))
+    assert is_accepted(cluster, at(write, "DeletionRequested", "t"), flaws=["ZK-LOST-SETTING"]) == is_known
+
+
 @written("KAFKA-21629")
 def _truncated_by_recovery(has_trigger: bool) -> Failure:
     cluster = Cluster()
