@@ -83,10 +83,12 @@ def reproduction_as(bug_id: str, release: str) -> RunSpec:
     return as_released(replace(spec, properties=properties).with_release(release))
 
 
+#: A release of the model has the flaws of its servers. Only whole Kafka runs its Java clients.
+OF_SERVERS = [bug for bug in all_bugs().values() if bug.releases.product is not Product.CLIENT]
+
+
 @pytest.mark.soak
-@pytest.mark.parametrize(
-    "bug_id", [bug.bug_id for bug in all_bugs().values() if bug.releases.evidence is Evidence.REAL]
-)
+@pytest.mark.parametrize("bug_id", [bug.bug_id for bug in OF_SERVERS if bug.releases.evidence is Evidence.REAL])
 def test_a_confirmed_flaw_is_named_as_the_release_that_showed_it(bug_id: str) -> None:
     releases = all_bugs()[bug_id].releases
     result = run(reproduction_as(bug_id, releases.seen[-1] if releases.product is Product.KAFKA else "3.9.1"))

@@ -51,7 +51,7 @@ SCHEDULES: dict[str, tuple[SimulationOptions, *tuple[str, ...]]] = {
     "zk-one-copy-wiped": (replace(ZK, broker_property=ONE_COPY), "wiped-disk leader orders-0 at 4s for 3s"),
     "zk-all-without-power": (ZK, "power-loss servers at 5s for 500ms"),
 }
-DIFFERENT = {"zk-one-copy-wiped", "zk-killed-zookeeper-leader"}
+DIFFERENT = {"zk-killed-zookeeper-leader"}
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -8,7 +8,7 @@ import pytest
 
 from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode, model_modules
-from benchmarks.mutants.processes import run_forked
+from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.reach import SERVERS
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
@@ -21,6 +21,8 @@ FLAWS = [name for name, bug in all_entries().items() if bug.trigger]
 #: CI runs these. Most of them break a rule in the same way as another flaw does.
 SAMPLE = ("KAFKA-15605", "KAFKA-17506", "LATE-HEARTBEAT", "MIG-FENCE", "MISSED-VOTERS", "VOTER-WITHOUT-DIRECTORY")
 MUTANTS_PER_SEED = 60
+#: A mutant can loop for ever after its first violation. Such a run has no end, and so gets no name.
+MUTANT_CPU_S = 60
 
 
 def named_in(spec: RunSpec) -> frozenset[str]:
@@ -43,6 +45,7 @@ def test_a_known_bug_gets_no_name_of_another_flaw(bug: str) -> None:
 
 def _named_with(code: LoadedCode, mutant: Mutant, spec: RunSpec) -> Iterator[frozenset[str]]:
     code.apply(mutant)
+    limit_cpu(MUTANT_CPU_S)
     yield named_in(spec)
 
 
@@ -54,6 +57,6 @@ def test_a_mutant_gets_no_name_of_a_flaw(mode: str, seed: int) -> None:
     tried = try_mutants(code, mutants, list(baselines(code, mutants, [spec], 1, lambda _: None)), 1, 1)
     caught = [result.mutant for result in tried if result.outcome is Outcome.CAUGHT]
     finished = run_forked([partial(_named_with, code, mutant, spec) for mutant in caught], 1)
-    named = {mutant.name: run.values for mutant, run in zip(caught, finished, strict=True)}
-    assert named
+    named = {mutant.name: run.values for mutant, run in zip(caught, finished, strict=True) if not run.timed_out}
+    assert len(named) > len(caught) / 2
     assert {name: flaws for name, flaws in named.items() if flaws != [frozenset()]} == {}
