@@ -69,6 +69,20 @@ def has_taken_place(calls: Sequence[Call]) -> bool:
     return False
 
 
+def invented_partition(calls: Sequence[Call], header: Header, state: SharedState) -> str | None:
+    """Return a partition that never existed, but whose offset a call has committed or deleted.
+
+    Kafka refuses that partition of the request, and the model does not.
+    """
+    for call in (call for call in calls if call.is_ok and header.offers(ev.LogOpened.F)):
+        match call.asked:
+            case ev.CommitOffsets(offsets=partitions) | ev.DeleteOffsets(partitions=partitions):
+                for partition in partitions or ():
+                    if not state.timeline.all(ev.LogOpened, key=partition):
+                        return partition
+    return None
+
+
 def has_met_fault(calls: Sequence[Call], state: SharedState) -> bool:
     """Return whether a fault can have caused the failure of one of these calls."""
     for call in calls:

@@ -20,6 +20,7 @@ from fencepost.checkers.kafka.run.asked_entries import (
     calls_by_entry,
     has_met_fault,
     has_taken_place,
+    invented_partition,
     outcome_words,
 )
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
@@ -132,6 +133,10 @@ class ServedClients(BaseChecker):
 
     def _check_entries(self) -> None:
         for entry, calls in calls_by_entry(self.header, self.state):
+            if partition := invented_partition(calls, self.header, self.state):
+                words = f"{entry.words} names {partition}, which never existed"
+                self.gap(f"{words}; {OPT_OUT}", GapKind.IDLE_WORKLOAD, [entry.subject])
+                continue
             if entry.single_calls or has_taken_place(calls):  # the checker `java-calls` decides about those calls
                 continue
             words = f"{entry.words} {outcome_words(entry, calls)}"

@@ -138,3 +138,25 @@ def test_a_partly_refused_commit_is_unknown_and_breaks_no_rule(topics: list[str]
     result = run(scenario_from_data({"duration": "4s", "faults": [], "workload": workload}, [], "the test"))
     assert [event.type for event in result.events if event.f == "commit-offsets"] == ["invoke", type_]
     assert result.verdict == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("operation", "invented"),
+    [
+        ({"f": "commit-offsets", "offsets": [["orders", 0, 1]]}, None),
+        ({"f": "commit-offsets", "offsets": [["orders", 0, 1], ["orders", 7, 1]]}, "orders-7"),
+        ({"f": "delete-offsets", "partitions": ["orders-0"]}, None),
+        ({"f": "delete-offsets", "partitions": ["ordres-0"]}, "ordres-0"),
+    ],
+)
+def test_an_offset_needs_a_partition_that_has_existed(operation: dict[str, Any], invented: str | None) -> None:
+    group = {"client": 0, "group": "billing"}
+    workload = [
+        CREATION | {"replication_factor": 3, "configs": {}},
+        WRITE | {"idempotent": False},
+        group | {"at": "2s", "f": "commit-offsets", "offsets": [["orders", 0, 0]]},
+        group | {"at": "3s", **operation},
+    ]
+    result = run(scenario_from_data({"duration": "4s", "faults": [], "workload": workload}, [], "the test"))
+    assert result.verdict == ("unknown" if invented else "valid"), result.gaps
+    assert [f"names {invented}, which never existed" in gap.message for gap in result.gaps] == [True] * bool(invented)
