@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 from random import Random
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from written.application_history import Run
 
@@ -100,6 +100,7 @@ class Application:
             transactional=plan.is_transactional,
             connection=self.connection,
             times_ms=times_ms,
+            keys="k" * len(batch),  # an application's own retry may follow records of other keys
         )
 
     def end_transaction(self) -> None:
@@ -128,6 +129,7 @@ def plans(draw: st.DrawFn) -> Plan:
 
 @settings(max_examples=300)
 @given(plans(), st.sampled_from(["lose", "repeat", "reorder", "stall"]), st.integers(0, 3))
+@example(Plan("producer", 2, False, False, 0), "reorder", 1)
 def test_a_corruption_is_never_valid(plan: Plan, corruption: str, clock: int) -> None:
     assert Application(plan).verdict() == "valid"
     # A table has no order, and a transactional producer may write in any order after a failure.
