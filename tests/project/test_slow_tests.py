@@ -17,7 +17,7 @@ def root(tmp_path: Path) -> Path:
 
 
 def test_a_measurement_lists_slow_functions_and_drops_those_that_are_gone(root: Path) -> None:
-    costs_s = {"a.py::test_cheap[1]": 0.2, "a.py::test_cheap[2]": 0.01, "a.py::test_long": 1, "a.py::test_main": 9}
+    costs_s = {"a.py::test_cheap[1]": 0.15, "a.py::test_cheap[2]": 0.01, "a.py::test_long": 1, "a.py::test_main": 9}
     extend_slow_list(root, costs_s | {f"a.py::test_many[{case}]": 0.1 for case in range(100)})
     assert listed_as_slow(root) == {"a.py::test_listed", "a.py::test_long", "a.py::test_many"}
 

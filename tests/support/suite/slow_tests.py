@@ -12,7 +12,7 @@ import pytest
 
 SLOW_LIST, QUICK_LIST = Path("tests/slow.txt"), Path("tests/quick.txt")
 #: A test function is slow if its average case takes longer than the first, or all its cases than the second.
-CASE_LIMIT_S, FUNCTION_LIMIT_S = 0.12, 2.5
+CASE_LIMIT_S, FUNCTION_LIMIT_S = 0.1, 1.0
 _HEADING = "# The tests that were measured as too slow for `make test`. `make slow-list` adds to them.\n"
 
 
