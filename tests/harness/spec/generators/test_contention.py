@@ -35,9 +35,8 @@ def test_every_operation_and_field_is_generated(generated):
     by_faults = {"add-controller", "remove-controller", "unregister-broker"}
     assert KINDS.keys() - {one.f for one in generated} <= {*by_faults, *ONLY_OF_JAVA}
     fields = {field.name for name, kind in KINDS.items() if name not in by_faults for field in kind.may}
-    # The run's settings decide about automatic commits, and about retries that may write twice.
-    of_settings = {"asked", "retries"}
-    assert fields.difference(*map(Op.to_data, generated)) == of_settings | {*JAVA_CALLS}
+    # The run's settings decide about retries that may write twice.
+    assert fields.difference(*map(Op.to_data, generated)) == {"retries", *JAVA_CALLS}
 
 
 def test_reassignments_of_one_partition_overlap(generated):
