@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds each of KRaft and ZooKeeper, under a minute)"
 	@echo "make quick      run the linters and a few tests of each main path (under a minute); TESTS=PATH adds more"
-	@echo "make test       run the cheap tests, and some of each main path; needs only Python (under five minutes)"
+	@echo "make test       run the core's cheap tests, and some of each main path; needs only Python (about three minutes)"
 	@echo "make test-slow  run the linters, the site and the slow tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make slow-list  measure the tests of make test, and add the slow ones to tests/slow.txt"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
@@ -179,11 +179,11 @@ $(VENV)/.installed: requirements/campaign.txt pyproject.toml setup.py $(NATIVE) 
 	@$(INSTALL)
 	@touch $@
 
-$(VENV)/.installed-dev: requirements/development.txt pyproject.toml setup.py $(NATIVE) | $(BIN)/python
-	@echo "Installing into $(VENV), with the tools for development"
-	@$(INSTALL_LOCKED)
-	@$(INSTALL)
-	@touch $@ $(VENV)/.installed
+# The tests import few of these modules, and compiling all of them takes half a minute.
+$(VENV)/.installed-dev: requirements/development.txt | $(VENV)/.installed
+	@echo "Installing into $(VENV) the tools for development"
+	@$(INSTALL_LOCKED) --no-compile
+	@touch $@
 
 $(VENV)/.installed-site: requirements/site.txt | $(BIN)/python
 	@echo "Installing into $(VENV) the tools that build the manual"

@@ -23,7 +23,7 @@ from suite.examples_budget import IS_SOAK
 from suite.measured_costs import MeasuredCosts
 from suite.prerequisites import MissingPrerequisites
 from suite.sampled_seeds import surplus_seeds
-from suite.slow_tests import SkippedTests, skipped_among, slow_among
+from suite.slow_tests import SkippedTests, has_only_slow_tests, skipped_among, slow_among
 
 from fencepost.harness.runtime.pool import Pool
 
@@ -117,6 +117,11 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_teardown() -> None:
     # `run_check` and `small_heap` freeze all objects. Each later `check_history` would take long to count them.
     gc.unfreeze()
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    is_left_out = config.option.markexpr == "not slow" and has_only_slow_tests(collection_path, config.rootpath)
+    return is_left_out or None  # False would keep pytest from applying its own reasons
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by the markers

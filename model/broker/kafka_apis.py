@@ -292,7 +292,10 @@ class KafkaApis:
             reply.send(group.GroupResponse(errors.GROUP_AUTHORIZATION_FAILED))
 
     def _handle_offset_commit(self, request: group.OffsetCommitRequest, reply: Reply) -> None:
-        """Pass the offsets of known, readable topics to the coordinator, even if other topics are refused."""
+        """Pass the offsets of known, readable topics to the coordinator, even if other topics are refused.
+
+        Unlike Kafka, this does not refuse an unknown partition of a known topic.
+        """
         if not self._may_read_group(request.principal, request.group):
             reply.send(group.OffsetCommitResponse(errors.GROUP_AUTHORIZATION_FAILED))
             return
@@ -324,6 +327,7 @@ class KafkaApis:
             reply.send(group.OffsetFetchResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def _handle_offset_delete(self, request: group.OffsetDeleteRequest, reply: Reply) -> None:
+        """Unlike Kafka, this does not refuse an unknown topic or partition."""
         authorise, principal = self.authorizer.authorise, request.principal
         if not authorise(principal, "DELETE", "group", request.group):
             reply.send(group.DeletionResponse(errors.GROUP_AUTHORIZATION_FAILED))

@@ -4,7 +4,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from suite.slow_tests import QUICK_LIST, SLOW_LIST, extend_slow_list, listed_as_slow, slow_among
+from suite.slow_tests import QUICK_LIST, SLOW_LIST, extend_slow_list, has_only_slow_tests, listed_as_slow, slow_among
 
 
 @pytest.fixture
@@ -34,3 +34,18 @@ def test_a_measurement_lists_slow_functions_and_drops_those_that_are_gone(root: 
 def test_a_test_is_slow_if_it_is_listed_or_needs_a_server(root: Path, name: str, marker: str, is_slow: bool) -> None:
     item = SimpleNamespace(nodeid=f"a.py::{name}", get_closest_marker=marker.__eq__)
     assert bool(slow_among([item], root)) == is_slow
+
+
+@pytest.mark.parametrize(
+    ("file", "is_slow"),
+    [
+        ("tests/model/test_core.py", False),
+        ("tests/harness/test_other.py", True),
+        ("tests/harness/test_main.py", False),
+        ("tests/harness/main/test_any.py", False),
+    ],
+)
+def test_make_test_leaves_out_only_files_whose_tests_are_slow(root: Path, file: str, is_slow: bool) -> None:
+    (root / QUICK_LIST).write_text("tests/harness/test_main.py::test_it\ntests/harness/main\n")
+    item = SimpleNamespace(nodeid=f"{file}::test_it", get_closest_marker="".__eq__)
+    assert (has_only_slow_tests(root / file, root), bool(slow_among([item], root))) == (is_slow, is_slow)

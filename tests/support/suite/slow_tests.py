@@ -1,7 +1,8 @@
 """Decides which tests `make test` leaves to `make test-slow`.
 
-A test is slow if it has the marker `slow` or `needs`, or if `tests/slow.txt` lists it. The tests of `tests/quick.txt`
-are never listed, so `make test` has each main path. What `make test` has skipped, `make test-slow` tries again.
+A test is slow if it has the marker `slow` or `needs`, if it is in `SLOW_FOLDERS`, or if `tests/slow.txt` lists it.
+The last two do not apply to the tests of `tests/quick.txt`, so `make test` has each main path.
+What `make test` has skipped, `make test-slow` tries again.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,6 +12,8 @@ from pathlib import Path
 import pytest
 
 SLOW_LIST, QUICK_LIST = Path("tests/slow.txt"), Path("tests/quick.txt")
+#: The tests around the core. Merely importing them takes half a minute in a fresh checkout.
+SLOW_FOLDERS = ("tests/conformance/", "tests/end_to_end/", "tests/harness/", "tests/project/")
 #: A test function is slow if its average case takes longer than the first, or all its cases than the second.
 CASE_LIMIT_S, FUNCTION_LIMIT_S = 0.1, 1.0
 _HEADING = "# The tests that were measured as too slow for `make test`. `make slow-list` adds to them.\n"
@@ -48,8 +51,21 @@ def slow_among(items: Iterable[pytest.Item], root: Path) -> list[pytest.Item]:
         item
         for item in items
         if item.get_closest_marker("needs")
-        or (function_of(item.nodeid) in listed and not item.nodeid.startswith(quick))
+        or (
+            (item.nodeid.startswith(SLOW_FOLDERS) or function_of(item.nodeid) in listed)
+            and not item.nodeid.startswith(quick)
+        )
     ]
+
+
+def has_only_slow_tests(path: Path, root: Path) -> bool:
+    """Return whether `make test` can leave out this file without importing it."""
+    if not path.is_relative_to(root) or not path.match("test_*.py"):
+        return False
+    file = path.relative_to(root).as_posix()
+    return file.startswith(SLOW_FOLDERS) and not any(
+        file.startswith(test.partition("::")[0]) for test in quick_tests(root)
+    )
 
 
 class SkippedTests:
@@ -85,7 +101,7 @@ def extend_slow_list(root: Path, costs_s: Mapping[str, float]) -> None:
     for file, functions in groupby(sorted(one.split("::", 1) for one in slow), key=lambda parts: parts[0]):
         source = (root / file).read_text(encoding="utf-8") if (root / file).exists() else ""
         names = "".join(f"  {name}\n" for _, name in functions if name.partition("::")[0] in source)
-        text += f"{file}\n{names}" if names else ""
+        text += f"{file}\n{names}" if names and not file.startswith(SLOW_FOLDERS) else ""
     (root / SLOW_LIST).write_text(text, encoding="utf-8")
 
 
