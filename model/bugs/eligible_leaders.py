@@ -159,7 +159,10 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicationControlManager.removeTopicElrs and handleBrokerShutdown",
         ("EventuallyUnfenced", "NoNeedlessDisruption"),
         (KeepsClearedReplicas,),
-        also=("IsrEventuallyConverges", "EventuallyLeaderElected", "NoStrayReplica", "NoServerFault"),
+        also=(
+            *("IsrEventuallyConverges", "EventuallyLeaderElected", "NoStrayReplica"),
+            *("NoServerFault", "NoUnexplainedExit"),
+        ),
         kafka_config=_ELR,
         releases=Affected(
             first="4.0",

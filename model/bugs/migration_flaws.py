@@ -332,8 +332,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=_IN_VIRTUAL_TIME,
         harm="a dead broker stays leader until it returns",
         stake=Stake.SERVICE,
-        trigger="The copied ISR of a partition has a broker that the quorum has fenced. It concerns that partition "
-        "until the broker is unfenced or has left the ISR.",
+        trigger="A broker that the quorum has fenced is the copied leader of a partition, or is in its copied ISR "
+        "beside another one. It concerns that partition until the broker is unfenced or has left the ISR.",
     ),
     KnownBug(
         "MIG-LOST-ANSWER",

@@ -300,6 +300,11 @@ def _stale_indexes(history: History) -> Iterator[Sign]:
                 yield Sign(fault, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
         for request, response in failed:
             yield Sign(request, "ELR-STALE-INDEX", QUORUM, until_us=response.time_us, rules=("NoNeedlessDisruption",))
+        # A broker exits if it has not registered within initial.broker.registration.timeout.ms.
+        for request, _ in failed:
+            stop = next(history.later(request.index, ev.NodeStopped, node=broker), None)
+            if stop is not None and stop.index < index_of(history.registration_after(broker, request.index)):
+                yield Sign(stop, "ELR-STALE-INDEX", f"broker {broker}", node=broker, events=only(stop))
 
 
 @finds("ELR-REMOVED-REPLICA")

@@ -214,7 +214,9 @@ def _fenced_members(history: History) -> Iterator[Sign]:
     for broker in (broker for broker, registration in known.items() if registration is None or registration.fenced):
         unfencing = _unfencing_after(history, broker, copy.index)
         for name, updates in list(history.metadata.updates.items()):
-            if (state := history.state_at(name, copy.index)) is not None and broker in state.isr:
+            state = history.state_at(name, copy.index)
+            # The last member of an ISR stays there when it is fenced, but must not lead.
+            if state is not None and broker in state.isr and (len(state.isr) > 1 or state.leader == broker):
                 later = (update for update in updates if update.event.index > copy.index)
                 left = next(
                     (update.event for update in later if update.after is None or broker not in update.after.isr), None

@@ -136,10 +136,11 @@ class Candidates:
 
     def _only_looks(self, candidate: Candidate) -> bool:
         """Whether it is one of Fencepost's probes. The probe that a server answered wrongly is still a step."""
+        handles_probe = candidate.message is not None and is_probing(candidate.message)
         if candidate.event is None:
-            return candidate.message is not None and is_probing(candidate.message)
+            return handles_probe
         is_at_fault = candidate.event is self.scope.harm or (candidate.is_traced and not self.scope.is_overdue)
-        return not is_at_fault and is_probe(self.history_index.header, candidate.event)
+        return not is_at_fault and (handles_probe or is_probe(self.history_index.header, candidate.event))
 
     def ranked(self) -> list[Candidate]:
         """Return the possible causes, the highest score first."""

@@ -278,8 +278,12 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
         assert report["verdict"] == "invalid", report["figures"]
         assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
         assert rule in {violation["rule"] for violation in report["violations"]}
+        if name == "ELR-STALE-INDEX":  # the broker also exits when its registration times out
+            assert all(violation["flaws"] for violation in report["violations"])
         own = [violation for violation in report["violations"] if violation["rule"] == rule]
         named = {flaw["id"] for violation in own for flaw in violation["flaws"]}
+        if name == "GROUP-ELECTED-TWICE":  # Kafka's messages do not show its loads, so this flaw is only suspected
+            named = {flaw for violation in own for flaw in violation["may_be"]}
         assert ("REMOVED-LEADER-STAYS" if name == "ONLY-VOTER-AWAY" else name) in named
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]

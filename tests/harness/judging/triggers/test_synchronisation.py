@@ -1,4 +1,4 @@
-"""A topic that is created again during a driver's synchronisation counts only if a later attempt has met it."""
+"""What the flaws of the migration driver's copy and synchronisation explain, and what lies just outside them."""
 
 import pytest
 from written.named_flaws import triggered_flaws
@@ -68,3 +68,16 @@ def test_a_rollback_undoes_only_the_skipped_partitions(key: str, early_us: int, 
     failures = [ReportedViolation("RolledBackWhole", "", "", at_us, key="u"), back]
     named = triggered_flaws(["MIG-RECREATED-TOPIC"], failures, history.header, history.recorder.events)
     assert (back.subject in named) == is_known
+
+
+@pytest.mark.parametrize(("leader", "isr", "is_known"), [(3, [3], True), (1, [1, 3], True), (-1, [3], False)])
+def test_a_fenced_broker_may_be_copied_only_as_the_last_member(leader: int, isr: list[int], is_known: bool) -> None:
+    history = WrittenHistory(mode="migration", controllers=[101], zookeepers=[201])
+    registration = {"broker_id": 3, "broker_epoch": 0, "incarnation_id": "a", "fenced": True}
+    history.applied(101, 1, "", (0, "RegisterBrokerRecord", registration))
+    partition = {"topic_id": "id", "partition": 0, "leader": leader, "isr": isr, "replicas": [1, 3]}
+    partition |= {"leader_epoch": 0, "partition_epoch": 0, "adding_replicas": [], "removing_replicas": []}
+    topic, copied = {"name": "t", "topic_id": "id"}, (3, "ZkMigrationStateRecord", {"zk_migration_state": 1})
+    history.applied(101, 4, "", (1, "TopicRecord", topic), (2, "PartitionRecord", partition), copied)
+    failure = ReportedViolation("LeaderBoundedTime", "", "", history.recorder.events[-1].time_us, key="t-0")
+    assert bool(triggered_flaws(["MIG-LEADER-GONE"], [failure], history.header, history.recorder.events)) == is_known
