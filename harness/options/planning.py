@@ -161,7 +161,9 @@ def plan_run(
 
 
 def _may_change_engine(options: SimulationOptions, purpose: Purpose) -> bool:
-    """Return whether no option asks for the model."""
+    """Return whether no option asks for the model. Only the model follows a procedure."""
+    if (schedule := read_schedule_option(options)) is not None and schedule.has_steps:
+        return False
     has_changes = any(plugin.changes for plugin in options.plugins)
     asks_for_model = options.bugs or options.repaired or options.as_released or options.kafka_parts or has_changes
     return purpose in (Purpose.RUN, Purpose.CAMPAIGN) and not asks_for_model

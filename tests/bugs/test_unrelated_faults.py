@@ -2,7 +2,8 @@
 
 Each test adds the spare parts and one such fault to a bug's reproduction. That shifts the run, so the harm may be gone.
 It is still there if the bug's rule breaks once the added fault is erased from the history. The whole history, with that
-excuse in it, must then break the rule too.
+excuse in it, must then break the rule too. If the fault moves the rule's deadline past the end of the run, the check of
+that subject must have a gap.
 """
 
 import os
@@ -131,7 +132,8 @@ def stays_invalid(bug_id: str, kind: Kind, rng: Stream) -> bool:
     if len(spec.faults) not in injected or is_in_use(result, node):
         return False
     same_harm = harms(plain.results) & harms(run_checkers(result.header, erased(result, node)))
-    assert not same_harm or same_harm & harms(result.results), (
+    undecided = {key for checker in result.results for keys in checker.gap_subjects.values() for key in keys}
+    assert not same_harm or same_harm & harms(result.results) or undecided & {key for _, key in same_harm}, (
         f"{kind.name} of node {node} excuses {bug_id}: {same_harm}"
     )
     return bool(same_harm)

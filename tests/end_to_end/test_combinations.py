@@ -118,7 +118,8 @@ TestMachine.settings = settings(max_examples=1, stateful_step_count=2, deadline=
 """,
 }
 REFUSED = {(start, "workload file"): "planted.json" for start in TESTS}
-REFUSED |= {(start, "Kafka's code on ZooKeeper"): "use --mode kraft" for start in (*COMMANDS, *TESTS)}
+REFUSED |= {(start, "Kafka's code on ZooKeeper"): "run only with KRaft" for start in ("procedure", *TESTS)}
+REFUSED |= {(start, "Kafka's code on ZooKeeper"): "use 3.9" for start in ("seed", "scenario")}  # as whole Kafka
 REFUSED |= {(start, "Kafka's code and its rival"): "Kafka's classes make" for start in (*COMMANDS, *TESTS)}
 SAMPLE = [("procedure", "as released"), ("seed", "plugin")]
 CELLS = [

@@ -36,6 +36,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.findings import Offsets
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import (
     INTACT_RECORDS,
@@ -275,6 +276,7 @@ class IsrMembership(BaseChecker):
                     (leader.event,),
                     leader.node,
                     partition.key,
+                    offsets=Offsets(reached, required - 1),
                     details=Details(nodes=(node,)),
                 )
 

@@ -15,7 +15,8 @@ coordinator gets ten more seconds to resolve a regular expression.
 member's client, an ACL that denies the group, a consumer that comes, goes or changes its topics, and an application
 that does not poll. A classic consumer may then still wait for a lost JoinGroup response. A group has not converged
 either if a consumer's partitions are revoked three times after that deadline, or its epoch rises three times,
-without a change of a topic.
+without a change of a topic. If a difference outlasts the whole recovery period and its last cause, but the run ends
+before the deadline, the verdict is UNKNOWN.
 
 *GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. A consumer without a listener owns the
 partitions of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's
@@ -201,6 +202,8 @@ class Convergence(BaseChecker):
             causes += explained.awaited_by(name)
         calm = next((span for span in outside(whole, merged(causes)) if span.length_us > limit_us), None)
         if calm is None:
+            if isinstance(until, ev.QuietEnd) and not any(cause.has(whole.until_us) for cause in causes):
+                self._check_unfinished(name, difference, whole)
             return False
         message = (
             f"In group {name}, {difference.words} from {seconds(whole.from_us)} to {seconds(whole.until_us)}. Nothing "
@@ -214,6 +217,16 @@ class Convergence(BaseChecker):
             CONVERGES, message, until, shown, key=name, cause=cause, decisive=decisive, details=details
         )
         return reason is None
+
+    def _check_unfinished(self, name: str, difference: Difference, whole: Span) -> None:
+        """Record a gap if a difference that is not yet overdue has lasted for the whole recovery period."""
+        heal = self.state.faults.heal
+        if heal is not None and whole.from_us <= heal.time_us and whole.until_us >= heal.time_us + heal.quiet_us:
+            self.gap(
+                f"in group {name}, {difference.words} from {seconds(whole.from_us)} until the run ended, which was "
+                "before the deadline of a rebalance; let the faults end earlier",
+                about=[name],
+            )
 
     def _check_revocations(self, name: str, explained: Explanations) -> None:
         """Report a consumer that keeps giving up partitions, although the last rebalance should have ended."""

@@ -37,8 +37,8 @@ def completed(spec: RunSpec) -> RunSpec:
     if given.faults is None:
         kafka = replace(kafka, has_generated_faults=True)
         refuse_obstacles(spec.with_operations([]), "--plugin")  # the user has written its faults, so none is left out
-    has_denial = any(operation.permission == "DENY" for operation in spec.operations)
-    if given.draws_cluster or (has_denial and given.workload is not None and not kafka.has_generated_load):
+    has_acls = any(operation.f == "create-acl" for operation in spec.operations)
+    if given.draws_cluster or (has_acls and given.workload is not None and not kafka.has_generated_load):
         of_model = config.kafka  # whose brokers have an authorizer by default
         allows = str(of_model.allow_everyone_if_no_acl_found).lower()
         spec = with_default_settings(spec, {AUTHORIZER: of_model.authorizer_class_name, IS_OPEN: allows})

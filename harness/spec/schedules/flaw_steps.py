@@ -53,6 +53,11 @@ _UNLIMITED_STATE = (
     '{"at": "4s", "client": 0, "f": "alter-config", "key": "__share_group_state", "name": "retention.bytes", '
     '"value": "-1"},'
 )
+#: The consumer then gets its records later, and so must go on for longer.
+_WITH_LONG_SESSION = (
+    r'(?s)"5s"(.*session.timeout.ms": )"1500"(.*)"times": 11(.*)"times": 11',
+    r'"9s"\1"4500"\2"times": 35\3"times": 35',
+)
 _TWO_DIRECTORIES = (
     *("--broker-property", "fencepost.log.directories=2"),
     *("--broker-property", "fencepost.metadata.log.directory=-1"),
@@ -143,7 +148,7 @@ FLAW_STEPS = {
         remark="The flaw shows as a Raft thread that has not blocked.",
         breaks_rule=False,
     ),
-    "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"100ms"')),
+    "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"900ms"')),
     "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, _ONE_CONTROLLER),
     "REOPENED-TRANSACTION": FlawSteps(_KRAFT, ('"1000"', '"60000"'), ("--controllers", "1", "--brokers", "3")),
     "REPLICA-CREATED-TWICE": FlawSteps(
@@ -152,7 +157,7 @@ FLAW_STEPS = {
         ("--controllers", "1", "--brokers", "3", "--clients", "1", *_TWO_DIRECTORIES),
     ),
     "SHARE-INIT-AFTER-DELETION": FlawSteps(_KRAFT, ('"2400ms"', '"4500ms"'), _ONE_BROKER),
-    "SHARE-LATE-INIT": FlawSteps(_KRAFT, ('(?<=session.timeout.ms": )"1500"', '"4500"'), _ONE_BROKER),
+    "SHARE-LATE-INIT": FlawSteps(_KRAFT, _WITH_LONG_SESSION, _ONE_BROKER),
     "SHARE-STATE-RETENTION": FlawSteps(_KRAFT, ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
     "STALE-LEADER-ADDRESS": FlawSteps(_KRAFT, (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
     "SWALLOWED-DENIAL": FlawSteps(_KRAFT, (r'.*"DENY".*', ""), _of_consumers()),

@@ -138,6 +138,18 @@ def test_a_group_that_has_not_settled_when_the_run_ends_is_counted_as_not_checke
     assert (result.compared, result.unchecked) == ({}, {("GroupEventuallyConverges", "not-yet-due"): 1})
 
 
+@pytest.mark.parametrize(("revoked_s", "end_s", "has_gap"), [(6, 17, True), (11, 17, False), (6, 15.5, False)])
+def test_a_difference_that_outlasts_the_recovery_but_not_its_deadline_is_a_gap(revoked_s, end_s, has_gap):
+    history = with_owner().at(5.5).suffers("pause", 11, 4.5)
+    if revoked_s < 10:
+        history.at(revoked_s).rebalances("a", "revoked", KEY)
+    history.at(10).fault("heal", {"quiet_us": 6_000_000})
+    if revoked_s > 10:
+        history.at(revoked_s).rebalances("a", "revoked", KEY)
+    (result,) = history.at(end_s).checked(Convergence)
+    assert (result.violations, bool(result.gap_subjects)) == ([], has_gap)
+
+
 @pytest.mark.parametrize(
     ("times", "is_paused", "expected"), [(2, False, []), (3, False, ["GroupEventuallyConverges"]), (3, True, [])]
 )
