@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import ANY
 
 import pytest
 from suite.command_line import in_process
@@ -170,9 +169,11 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
         local.branches,
         local.refusals,
     )
-    assert [outcome.to_data() for outcome in remote.journal.read()] == [
-        json.loads(json.dumps(outcome.to_data())) | {"away": ANY} for outcome in remote.outcomes.values()
-    ]
+    stored, returned = (
+        json.loads(json.dumps([outcome.to_data() for outcome in outcomes]))
+        for outcomes in (remote.journal.read(), remote.outcomes.values())
+    )
+    assert stored == returned
 
 
 def test_a_lost_scheduler_leaves_the_results_so_far(shared, tmp_path, monkeypatch):
