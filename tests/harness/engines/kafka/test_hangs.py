@@ -159,5 +159,7 @@ def test_standby_controllers_that_hang_are_named_with_their_stacks(fencepost: Co
 def test_a_broker_that_spins_at_its_start_is_named_with_its_loop(fencepost: Command) -> None:
     schedule = "--schedule", str(DOCS / "findings" / "gap-in-metadata-log.json")
     code, out, _ = fencepost(*REAL, "--seed=1", *schedule, "--broker-property=metadata.log.segment.ms=2000", "--json")
-    message = json.loads(out)["violations"][0]["message"]
+    message = next(
+        found["message"] for found in json.loads(out)["violations"] if found["rule"] == "ServerEventuallyReturns"
+    )
     assert (code, "a loop without progress" in message, "maybeLoadLog" in message) == (1, True, True)
