@@ -94,7 +94,7 @@ def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_t
         RunSpec(seed, draws_cluster=True) for seed in range(240) if Feature.LATE_REQUESTS in features_of("kraft", seed)
     ]
     specs = [spec for spec in specs if "group.protocol" in with_generated_cluster(spec).consumer_properties]
-    with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or one > epoch", "").applied():
+    with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or later_epoch > epoch", "").applied():
         assert any(
             CheckedExecution(spec, ["CommittedOffsetNeverOverwrittenByStaleGeneration"]).breaks(
                 "CommittedOffsetNeverOverwrittenByStaleGeneration"
