@@ -58,13 +58,14 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("NoRecordAfterRevocation",),
-        releases=Affected(first="3.9", seen=("4.4.0",), caveat="only in virtual time", product=Product.CLIENT),
+        releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), caveat="only in virtual time", product=Product.CLIENT),
         feature="a consumer that changes its pattern",
         harm="an application gets records of a topic that it has given up",
         stake=Stake.DELIVERY,
         workaround="unsubscribe before the change",
         trigger="A consumer has a pattern. It concerns a poll that returns a partition which the consumer still owns, "
-        "but whose topic does not match. For a classic consumer, a fault must have acted since the change.",
+        "but whose topic does not match. For a classic consumer, the poll must be within a second of the change, or "
+        "a fault must have acted since then.",
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(

@@ -239,7 +239,7 @@ BUGS: tuple[KnownBug, ...] = (
         "to KAFKA-6975, JIRA was not searched",
         (),
         (),
-        also=("IsrEventuallyConverges",),
+        also=("IsrBoundedTime", "IsrEventuallyConverges"),
         releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), read=("4.3.0",)),
         harm="a replica never rejoins the ISR",
         workaround="delete the replica's directory",

@@ -27,7 +27,7 @@ _NETWORK_THREAD = "consumer_background_thread"
 _AT_ONCE_US = 20_000
 #: Java's default of max.poll.interval.ms.
 _POLL_INTERVAL_MS = 300_000
-#: The request that a busy loop waits for can be answered this long after the loop has begun.
+#: Without a fault, a request that a client waits for is answered within this time.
 _ANSWERED_US = 1_000_000
 #: Brokers can give a new consumer old metadata for this long after a fault or an election.
 _SPREAD_US = 10_000_000
@@ -92,8 +92,10 @@ def _polls_of_former_patterns(history: History) -> Iterator[Sign]:
         state = _state_of(history, poll.consumer, poll)
         if state is None or not state.by_pattern:
             continue
-        # A classic consumer gives up its partitions in its next poll, unless the response with metadata is late.
-        if state.protocol == "classic" and not _has_met_fault(history, state.node, Span(state.time_us, poll.time_us)):
+        # A classic consumer gives up its partitions when it has new metadata (ConsumerCoordinator.poll).
+        waited = Span(state.time_us, poll.time_us)
+        may_lack_metadata = waited.length_us <= _ANSWERED_US or _has_met_fault(history, state.node, waited)
+        if state.protocol == "classic" and not may_lack_metadata:
             continue
         for key in (key for key in poll.records if topic_of(key) not in state.topics):
             if key in _consumers_at(history, poll)[state.consumer].owned:

@@ -278,7 +278,7 @@ def test_a_broker_leads_with_a_shortened_log_before_it_has_registered(
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrEventuallyConverges"]), (1, [])])
+@pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrBoundedTime", "IsrEventuallyConverges"]), (1, [])])
 def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, offset: int, rules: list[str]) -> None:
     schedule = flaw_schedule("MID-BATCH-START")
     Path("schedule.json").write_text(schedule.replace('"offset": 4', f'"offset": {offset}'))
@@ -322,7 +322,9 @@ def test_a_seed_has_one_history_whatever_ran_before_it(
     fencepost: Command, version: str, options: tuple[str, ...]
 ) -> None:
     options = (*release(version), *options, "--duration", "20s", "--rate", "30", "--faults", "kill,isolate,pause")
-    first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in "121")
+    # On ZooKeeper, seed 2 deletes a topic just before a transaction adds it, and Java's producer then retries for ever.
+    seeds = "131" if "zk" in options else "121"
+    first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in seeds)
     assert first["digest"] == again["digest"] != other["digest"]
     # A short run need not inject each kind.
     assert not [one for report in (first, other) for one in report["gaps"] if one["kind"] != "fault-missed"]

@@ -537,20 +537,29 @@ def _unsubscribed_after_denial(has_trigger: bool) -> Failure:
 
 
 @written("PATTERN-KEEPS-TOPICS")
-def _polled_former_pattern(has_trigger: bool, protocol: str = "consumer", fault_us: int = 0) -> Failure:
+def _polled_former_pattern(
+    has_trigger: bool, protocol: str = "consumer", fault_us: int = 0, after_us: int = 0
+) -> Failure:
     cluster = Cluster()
     _callback(cluster, "assigned")
     if fault_us:
         cluster.fault("pause", {"nodes": [1], "duration_us": fault_us})
     cluster.now_us += 1_000_000
     _state(cluster, "joined", protocol, topics=["u"], by_pattern=has_trigger)
+    cluster.now_us += after_us
     poll = cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {"t-0": [[0, "a"]]}})
     return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
 
 
-@pytest.mark.parametrize(("fault_us", "is_known"), [(0, False), (900_000, False), (1_100_000, True)])
-def test_a_classic_consumer_keeps_its_former_pattern_only_during_a_fault(fault_us: int, is_known: bool) -> None:
-    assert is_accepted(*_polled_former_pattern(True, "classic", fault_us), flaws=["PATTERN-KEEPS-TOPICS"]) == is_known
+@pytest.mark.parametrize(
+    ("fault_us", "after_us", "is_known"),
+    [(0, 900_000, True), (0, 1_100_000, False), (900_000, 1_100_000, False), (1_100_000, 1_100_000, True)],
+)
+def test_a_classic_consumer_keeps_its_former_pattern_only_until_it_can_have_metadata(
+    fault_us: int, after_us: int, is_known: bool
+) -> None:
+    failure = _polled_former_pattern(True, "classic", fault_us, after_us)
+    assert is_accepted(*failure, flaws=["PATTERN-KEEPS-TOPICS"]) == is_known
 
 
 @pytest.mark.parametrize(
