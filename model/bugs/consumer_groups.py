@@ -386,6 +386,10 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.0", fixed=("4.1.0",), seen=("4.0.0",), caveat="in virtual time only", product=Product.CLIENT
         ),
+        harm="an application gets records of a topic that it has given up",
+        stake=Stake.DELIVERY,
+        trigger="A consumer of the consumer protocol subscribes by name. It concerns a poll that returns a partition "
+        "which the consumer still owns, but whose topic it no longer names.",
     ),
     KnownBug(
         "KAFKA-20332",

@@ -86,12 +86,13 @@ def _subscriptions_after_denials(history: History) -> Iterator[Sign]:
                 yield Sign(denial, "SWALLOWED-DENIAL", denial.key, events=only(event))
 
 
-@finds("PATTERN-KEEPS-TOPICS")
-def _polls_of_former_patterns(history: History) -> Iterator[Sign]:
+@finds("PATTERN-KEEPS-TOPICS", "KAFKA-19356")
+def _polls_of_former_topics(history: History) -> Iterator[Sign]:
     for poll in (poll for poll in history.all(ev.Poll) if poll.type == OK):
         state = _state_of(history, poll.consumer, poll)
-        if state is None or not state.by_pattern:
+        if state is None or not (state.by_pattern or (state.protocol == "consumer" and state.by_regex is False)):
             continue
+        flaw = "PATTERN-KEEPS-TOPICS" if state.by_pattern else "KAFKA-19356"
         # A classic consumer gives up its partitions when it has new metadata (ConsumerCoordinator.poll).
         waited = Span(state.time_us, poll.time_us)
         may_lack_metadata = waited.length_us <= _ANSWERED_US or _has_met_fault(history, state.node, waited)
@@ -99,7 +100,7 @@ def _polls_of_former_patterns(history: History) -> Iterator[Sign]:
             continue
         for key in (key for key in poll.records if topic_of(key) not in state.topics):
             if key in _consumers_at(history, poll)[state.consumer].owned:
-                yield Sign(poll, "PATTERN-KEEPS-TOPICS", key, until_us=poll.time_us, events=only(poll))
+                yield Sign(poll, flaw, key, until_us=poll.time_us, events=only(poll))
 
 
 @finds("KAFKA-19804", "KAFKA-21031")

@@ -1,7 +1,7 @@
 """Finds the triggers of the flaws that undo the change or the removal of a setting."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import groupby
 from typing import NamedTuple
 
@@ -24,9 +24,11 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.zxids import QUORUM_BASE
 
 _DELETED, _REVIVED = "DELETED-TOPIC-SETTINGS", "REVIVED-SETTING"
-_OF_IMAGES = ("MetadataMatchesRecords", "StateMachineDeterminism", "SnapshotEquivalence", "IndexMatchesSource")
+_OF_DIGESTS = ("StateMachineDeterminism", "SnapshotEquivalence")
+_OF_IMAGES = (*_OF_DIGESTS, "MetadataMatchesRecords", "IndexMatchesSource")
 _OF_DELETIONS = ("NoAckedRecordLost", "RetainedRecordsKept", "OnlyExpiredPrefixDeleted")
 #: The settings of topics and brokers by which a broker deletes records.
 _RETENTION = {
@@ -60,9 +62,13 @@ def _stale_settings(history: History) -> Iterator[Sign]:
     for kept in (kept for kept in stale if kept.is_shown):
         # Whole Kafka shows an image only in a snapshot, whose differences are predicted below.
         is_proof = kept.flaw == _REVIVED or not _shows_differences(history)
-        yield Sign(
+        sign = Sign(
             kept.start, kept.flaw, WHOLE_CLUSTER, None, time_of(kept.end), kept.node, _OF_IMAGES, is_proof=is_proof
         )
+        if kept.flaw == _DELETED and (reports := history.all(ev.DerivedState, node=kept.node)):
+            yield from _narrowed_to_rows(history, sign, kept, reports)
+        else:
+            yield sign
         raises = history.later(kept.start.index, ev.LogStart, node=kept.node) if kept.name in _RETENTION else ()
         for raised in filter(kept.lasts_at, raises):
             topic = topic_of(raised.key)
@@ -81,6 +87,33 @@ def _stale_settings(history: History) -> Iterator[Sign]:
         own = [kept for kept in stale if kept.node == described.node and kept.lasts_at(described)]
         for flaw in _explaining(history, described, own):
             yield Sign(described, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _narrowed_to_rows(
+    history: History, sign: Sign, stale: _Stale, reports: Iterable[ev.DerivedState]
+) -> Iterator[Sign]:
+    """The model's nodes report the rows of their images, so a wrong image is this flaw's only if it has the setting."""
+    yield sign._replace(rules=_OF_DIGESTS)
+    for report in (report for report in reports if report.what in ("image", "snapshot")):
+        has_setting = report.rows.get(f"config/topic/{stale.topic}/{stale.name}") == stale.value
+        if has_setting and _committed_value(history, stale, report) != stale.value:
+            yield sign._replace(events=only(report))
+
+
+def _committed_value(history: History, stale: _Stale, report: ev.DerivedState) -> str | None:
+    """Return the value that the records below a report's offset give a topic's setting."""
+    value: str | None = None
+    for record in history.records("ConfigRecord", "RemoveTopicRecord"):
+        fields = record.fields
+        # In a migration, the records from ZooKeeper precede those of the quorum, whatever their offsets.
+        is_below = record.event.node in history.header.zookeepers or record.offset % QUORUM_BASE < report.offset
+        if record.event.index > report.index or not is_below:
+            continue
+        if record.kind == "RemoveTopicRecord":
+            value = None if fields["topic_name"] == stale.topic else value
+        elif (fields["resource_type"], fields["resource_name"], fields["name"]) == ("topic", stale.topic, stale.name):
+            value = fields["value"]
+    return value
 
 
 def _allows(history: History, stale: _Stale, raised: ev.LogStart) -> bool:
