@@ -377,7 +377,7 @@ def test_a_failure_of_a_warm_jvm_that_does_not_repeat_is_unknown(
 ) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
-    monkeypatch.setattr(determinism, "triggered_flaws", lambda *_: {})
+    monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: True)
     jvms.close_kept_jvm()
     cold, report = (run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")[0] for _ in range(2))
     assert (cold["verdict"], report["verdict"]) == ("invalid", "unknown")
