@@ -53,7 +53,9 @@ def real() -> Iterator[RealSide]:
 
 def sessions(real: RealSide, bugs: tuple[str, ...] = (), **configs: str) -> tuple[Session, Session]:
     topic, named = next(_TOPICS), {name.replace("_", "."): value for name, value in configs.items()}
-    return Session(real, topic, named), Session(ModelSide((*bugs, "TXN-STALE-VERIFICATION")), topic, named)
+    return Session(real, topic, named), Session(
+        ModelSide((*bugs, "TXN-STALE-VERIFICATION", "KAFKA-20785")), topic, named
+    )
 
 
 def difference(kafka: Session, model: Session, steps: tuple[Step, ...]) -> str | None:

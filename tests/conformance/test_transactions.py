@@ -60,6 +60,7 @@ def real() -> Iterator[RealTransactions]:
 def difference(real: RealTransactions, steps: Steps, patches: tuple[type, ...] = ()) -> str | None:
     """Return a description of the first step with a different answer or state, or None."""
     name = next(_NAMES)
+    patches += all_bugs()["KAFKA-20785"].patches  # the newest release lacks its fix
     kafka, model = Producer(real, name), Producer(ModelTransactions(ONE_BROKER, patches), name)
     for number, step in enumerate(steps):
         theirs, ours = kafka.do(step), model.do(step)
