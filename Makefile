@@ -19,7 +19,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help campaign quick test test-slow slow-list test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs transcripts site pictures lock clean
 
 help:
-	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds each of KRaft and ZooKeeper, under a minute)"
+	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds each of KRaft and ZooKeeper, about two minutes)"
 	@echo "make quick      run the linters and a few tests of each main path (under a minute); TESTS=PATH adds more"
 	@echo "make test       run the core's cheap tests, and some of each main path; needs only Python (about three minutes)"
 	@echo "make test-slow  run the linters, the site and the slow tests, with one short run each of real Kafka and ZooKeeper"
